@@ -52,11 +52,11 @@ from controller.core.placement import subnet_choice
 from controller.core.protection import admission, managed_locks, takeover
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
-from controller.core.rollout import member_tags, sources, versions
+from controller.core.rollout import member_tags, rollout_notes, sources, versions
 from controller.core.scaling import claims, idle_workers, kept_quota, restarting, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
-from controller.core.status.lasting_waits import find_lasting_wait
+from controller.core.status.lasting_waits import find_lasting_wait, goes_on
 from controller.core.warm_pool import deallocation, starting
 from controller.core.warm_pool import planning as warm_pools
 from controller.core.zone_loss import planning as zone_loss
@@ -128,9 +128,13 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     draft.warm_pool = None
     approval = None if obstacle else needed_approval(context)
     finished = with_companions(context, plan_assembly.finish(context, draft, approval))
+    if goes_on(finished, now):
+        finished = rollout_notes.without_stuck(context, finished)
     return replace(
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
+        # Other plans ask for no approval, which must not end the wait for one.
+        scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",
         hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),
     )
 
@@ -275,12 +279,7 @@ PHASES = (
     # After the phases that delete, restart or change members: it leaves out those VMs.
     PlanPhase("apply spec.tags", Mode.NORMAL, member_tags.update_tags),
     # After the deletions: it leaves out those VMs.
-    PlanPhase(
-        "untag substitutes that stay for good",
-        Mode.NORMAL,
-        tagging.remove_tags,
-        applies=lambda context: context.fleet.grows_after_zone_loss,
-    ),
+    PlanPhase("untag substitutes that stay for good", Mode.NORMAL, tagging.remove_tags),
     PlanPhase("report drift", Mode.OBSERVE_ONLY | Mode.NORMAL, drift.report),
     # After drains and disruption records: it deallocates VMs that the scale-in would delete now, and adds to these records.
     PlanPhase("refill warm pools", Mode.NORMAL, _refill_warm_pools),

@@ -104,3 +104,10 @@ def test_wait_outlasts_an_outage() -> None:
 
     done = run(converge([web(1)], provider, clock, timeout_seconds=3600, on_pass=with_outage))
     assert (verdicts.count(Verdict.UNREACHABLE), done.end.value) == (1, "converged")
+
+
+def test_error_after_the_plan_is_failure() -> None:
+    """A pass that ends with an error between its plan and its changes is retried at growing intervals like any failed one."""
+    provider = converged_provider(web(8))
+    planned = run(run_pass(web(7), provider, provider.region.clock, dry_run=True))
+    assert (has_failed(planned), has_failed(replace(planned, error=NO_ANSWER))) == (False, True)

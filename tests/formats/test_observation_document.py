@@ -80,7 +80,7 @@ def full_observation() -> Observed:
         tags={**a_scale_set(9, floor=5).tags, tags.RESERVED_AT: "2026-11-21T11:59:00+00:00"},
     )
     return observed(
-        (a_member(1), failed, unlisted, unmanaged),
+        (a_member(1), replace(failed, is_new=True), unlisted, unmanaged),
         locks=(a_lock("web-000001", LockLevel.READ_ONLY),),
         serials=Serials(5, 9),
         reserved_at=NOW - timedelta(minutes=1),

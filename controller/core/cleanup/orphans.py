@@ -216,8 +216,8 @@ def find_orphans(
         if owner is None:
             continue
         mark = tags.parse_orphan_mark(one.tags) if tags.is_owned(fleet.ref, one.tags) else None
-        vm = mark.vm if mark else owned.get(one.id.lower(), "")
-        if vm.lower() == owner.lower():
+        vm = mark.vm if mark else owned.get(one.id.lower())
+        if vm is not None and vm.lower() in {owner.lower(), owned_by_deleted.EARLIER_VM}:
             orphans.append(replace(one, deleted_vm=owner if _has_our_tag(fleet, one) else None))
         elif _may_be_ours(fleet, one):
             orphans.append(replace(one, deleted_vm=None))

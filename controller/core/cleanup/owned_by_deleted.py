@@ -17,29 +17,40 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, Memory, Observed
     from providers.base import OrphanedResource
 
+EARLIER_VM = ""
+"""Stands for a deleted VM whose name another one has by now, as after the loss of the tags."""
+
 
 def note_deletions(memory: Memory, members: Iterable[Member]) -> Memory:
     """Remember what belongs to VMs that were read immediately before their deletion was requested."""
+    members = tuple(members)
     found = {
         one.lower(): member.name for member in members for one in member.instance.owned_resources
     }
+    owned = {**dict(memory.owned_by_deleted), **found}
+    names = set(owned.values())
+    created = dict(memory.deleted_created_at) | {vm.name: vm.instance.created_at for vm in members}
     return replace(
-        memory, owned_by_deleted=tuple({**dict(memory.owned_by_deleted), **found}.items())
+        memory,
+        owned_by_deleted=tuple(owned.items()),
+        deleted_created_at=tuple((vm, at) for vm, at in created.items() if at and vm in names),
     )
 
 
 def after_observation(memory: Memory, observed: Observed) -> Memory:
-    """Forget what has been detached from a VM that still exists."""
+    """Forget what has been detached from a VM that still exists, and what a later VM of its name uses."""
     if not memory.owned_by_deleted:
         return memory
-    owned = {
-        member.name: {one.lower() for one in member.instance.owned_resources}
-        for member in observed.members
-    }
-    kept = tuple(
-        (one, vm) for one, vm in memory.owned_by_deleted if vm not in owned or one in owned[vm]
-    )
-    return replace(memory, owned_by_deleted=kept)
+    present = {member.name: member.instance for member in observed.members}
+    created, kept = dict(memory.deleted_created_at), list[tuple[str, str]]()
+    for resource, vm in memory.owned_by_deleted:
+        found = present.get(vm)
+        if found and found.created_at and vm in created and found.created_at > created[vm]:
+            if resource not in map(str.lower, found.resources):
+                kept.append((resource, EARLIER_VM))
+        elif found is None or resource in map(str.lower, found.owned_resources):
+            kept.append((resource, vm))
+    return replace(memory, owned_by_deleted=tuple(kept))
 
 
 def has_new_loss(memory: Memory, observed: Observed) -> bool:

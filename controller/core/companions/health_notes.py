@@ -11,6 +11,7 @@ from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.rollout import advance, rollout_notes, steps
 from controller.core.rollout.failures import progress_deadline
+from controller.core.status.lasting_waits import goes_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -31,10 +32,11 @@ def with_backend_health(context: PlanningContext, memory: CompanionMemory, plan:
     )
     waiting = {name: [one.lower() for one in wanted[name]] for name in sorted(names)}
     notes = dict(_notes(memory, waiting))
-    overdue = {} if _is_moving(plan) else _overdue(context, memory, waiting)
+    overdue = _overdue(context, memory, waiting)
     causes = {name: notes[key] for name, key in overdue.items() if key in notes}
-    plan = _with_stuck_rollouts(context, memory, plan, causes)
-    plan = _with_stuck_replacements(context, plan, causes)
+    continues = goes_on(plan, context.now)
+    plan = _with_stuck_rollouts(context, memory, plan, causes, continues=continues)
+    plan = plan if continues else _with_stuck_replacements(context, plan, causes)
     companions = replace(plan.companions, unavailable=context.unreached.union(waiting))
     plan = replace(plan, companions=companions)
     said = [*(one.waits for one in plan.rollouts), *(one.detail for one in plan.blocked)]
@@ -55,12 +57,6 @@ def _notes(memory: CompanionMemory, waiting: Mapping[str, list[str]]) -> Iterato
             remedy = f"check the probe and the network rules, or {_IGNORE} if not all VMs are meant to pass it"
             words = f"{title} does not show these new VMs as healthy, so they do not count as available: {some(down)}"
             yield key, f"{words}{cause}; {remedy}"
-
-
-def _is_moving(plan: Plan) -> bool:
-    is_draining = any(one.stage is Stage.DRAINING for one in plan.disruptions)
-    is_changing = plan.steps or plan.creating or plan.deleting or plan.is_migrating
-    return bool(is_changing or is_draining or plan.leaving is not None)
 
 
 def _overdue(
@@ -89,7 +85,12 @@ def _is_running(one: PoolRollout) -> bool:
 
 
 def _with_stuck_rollouts(
-    context: PlanningContext, memory: CompanionMemory, plan: Plan, causes: Mapping[str, str]
+    context: PlanningContext,
+    memory: CompanionMemory,
+    plan: Plan,
+    causes: Mapping[str, str],
+    *,
+    continues: bool,
 ) -> Plan:
     rollouts, notes = [], plan.notes
     for before in plan.rollouts:
@@ -100,7 +101,9 @@ def _with_stuck_rollouts(
                 # Only a process that keeps running knows for how long a probe has failed.
                 words = "the daemon or `reconcile --until-converged` counts a VM that keeps failing its probe as failed"
                 notes = (*notes, words)
-            elif words := causes[own[0]] if own else _kept_unreached(context, plan, before):
+            elif not continues and (
+                words := causes[own[0]] if own else _kept_unreached(context, before)
+            ):
                 after = replace(before, waits=words, until=None, stuck=True)
                 old, new = rollout_notes.describe(before), rollout_notes.describe(after)
                 notes = tuple(new if one == old else one for one in notes)
@@ -108,9 +111,9 @@ def _with_stuck_rollouts(
     return replace(plan, rollouts=tuple(rollouts), notes=tuple(dict.fromkeys(notes)))
 
 
-def _kept_unreached(context: PlanningContext, plan: Plan, rollout: PoolRollout) -> str:
+def _kept_unreached(context: PlanningContext, rollout: PoolRollout) -> str:
     """Say that a rollout lacks a VM which gets no traffic and cannot be replaced; empty if it does not."""
-    if not context.unreached or rollout.until or _is_moving(plan):
+    if not context.unreached or rollout.until:
         return ""
     for pool, progress in advance.running(context):
         skipped = steps.skipped(context, pool, progress) if pool.name == rollout.pool else {}

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.disruption.pace import read_pace
 from controller.core.model import interventions, young_spot
-from controller.core.model.availability import Phase, classify
+from controller.core.model.availability import AvailabilitySource, Phase, classify
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
 from controller.core.model.snapshots import set_up_vms
@@ -95,6 +95,13 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
             for name, found in plan.not_available.items()
             if found.is_unconfirmed and found.since
         ),
+        seen_starting=frozenset(
+            name
+            for name, found in plan.not_available.items()
+            if found.is_unconfirmed
+            if name in memory.seen_starting
+            or (found.is_starting and found.source is AvailabilitySource.AZURE)
+        ),
         outages=tuple((where, min(now, moment)) for where, moment in outages.items()),
     )
 
@@ -135,6 +142,19 @@ def after_lock(memory: Memory, name: str, refusal: str, now: datetime) -> Memory
 def refusal_of_lock(memory: Memory, name: str) -> FailedRequest | None:
     """Return the latest refusal to change the lock of a VM."""
     return failure_of(memory, f"{name.lower()}/lock", Action.UPDATE)
+
+
+def after_unconfirmed_traffic(
+    memory: Memory, name: str, now: datetime, *, until: datetime
+) -> Memory:
+    """Remember that a request may leave a VM without connections: one to stop them had no answer, or one to allow them failed."""
+    subject = f"{name}/traffic"
+    return after_request(memory, subject, FailedRequest(subject, Action.DRAIN, now, until))
+
+
+def unconfirmed_traffic(memory: Memory, name: str) -> FailedRequest | None:
+    """Return the latest request that may leave a VM without connections. It can take effect up to ``until``."""
+    return failure_of(memory, f"{name}/traffic", Action.DRAIN)
 
 
 def tags_digest(fleet: Fleet) -> str:

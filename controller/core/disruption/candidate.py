@@ -44,6 +44,7 @@ class Candidate:
 
     ``is_scheduled``: it can wait for a window, and for the end of an outage. ``needs_person``: its obstacle does not end
     otherwise. ``serves_again``: it rests, and its drain is undone. ``is_imminent``: Azure is about to evict it.
+    ``position``: its rank among the candidates of its reason, if these have an order of their own.
     """
 
     member: Member
@@ -56,6 +57,7 @@ class Candidate:
     needs_person: bool = False
     serves_again: bool = False
     is_imminent: bool = False
+    position: int = 0
 
     def hindered(
         self, obstacle: Blocked | None, effect: Effect, *, needs_person: bool = False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -19,6 +19,7 @@ from controller.core.disruption import (
     requests,
     slots,
     template_trial,
+    turns,
     windows,
 )
 from controller.core.disruption.budget import budget_of, restarts_with_substitute
@@ -89,8 +90,13 @@ _UNSEEN = Blocked(
 @once_per_context
 def find_candidates(context: PlanningContext) -> Mapping[str, Candidate]:
     """Return what should be done with each VM, by name. If several reasons apply to a VM, one of them is chosen."""
+    candidates = progress.with_waits(context, all_candidates(context))
+    return _chosen(context, turns.within_steps(context, candidates, _chosen(context, candidates)))
+
+
+def _chosen(context: PlanningContext, candidates: Iterable[Candidate]) -> Mapping[str, Candidate]:
     found: dict[str, Candidate] = {}
-    for candidate in progress.with_waits(context, all_candidates(context)):
+    for candidate in candidates:
         name = candidate.member.name
         if name not in found or _rank(context, candidate) < _rank(context, found[name]):
             found[name] = candidate
@@ -128,10 +134,19 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     has_begun = candidate.has_begun(record)
     is_repair = reason in REPAIRS
     is_unhindered = effect is Effect.NONE
-    is_possible = is_unhindered or (has_begun and effect < Effect.FORBIDS)
+    is_possible = turns.can_proceed(context, candidate)
 
-    is_outdated_and_down = reason is Reason.DRIFTED and context.health[member.name] is Answer.NO
-    replaces_broken_vm = is_possible and (reason is Reason.FAILED or is_outdated_and_down)
+    is_marked = record is not None and record.reason is reason
+    is_down = context.health[member.name] is Answer.NO
+    # Unlike other work that can wait, a replacement whose successor can be created makes a repair needless.
+    can_wait = reason in OPTIONAL and candidate.action is Action.REPLACE
+    cures = can_wait and is_down and is_possible and not successor.obstacle(context, candidate)
+    is_outdated_and_down = reason is Reason.DRIFTED and is_down
+    has_broken_template = reason is Reason.FAILED or is_outdated_and_down
+    # A process that has the earlier template may be doing the work.
+    lacks_template = candidate.obstacle and candidate.obstacle.reason is Prevented.TEMPLATE_UNKNOWN
+    is_in_hand = is_possible or (has_begun and lacks_template)
+    replaces_broken_vm = (has_broken_template and is_in_hand) or (cures and is_marked)
 
     was_sent = record is not None and record.acted_at is not None
     is_draining = record is not None and record.drained_at is not None and not was_sent
@@ -146,11 +161,9 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible and has_begun and is_draining and not (is_repair or yields_to_repair)
     )
     is_busy = is_draining or is_in_progress
-    is_marked = record is not None and record.reason is reason
-    # Only its record tells a repair what it has tried. A planned restart would erase that, and then give way to it.
-    erases_repair = (
-        reason in PLANNED_RESTARTS and was_sent and record is not None and record.reason in REPAIRS
-    )
+    # Only its record tells a repair what it has tried. Other work would erase that, and then give way to it.
+    gives_way = reason in PLANNED_RESTARTS or (can_wait and is_down and not cures)
+    erases_repair = gives_way and was_sent and record is not None and record.reason in REPAIRS
 
     criteria = (
         reason is Reason.ASKED,
@@ -194,6 +207,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     elif context.observed.costs and one.reason in PLANNED_RESTARTS:
         one = _with_room_for_substitute(context, one)
     one = one.hindered(_refused(context, one), Effect.FORBIDS, needs_person=True)
+    one = turns.unless_indispensable(context, one)
     if cause.process:
         # A rollout completes what it has begun, so that no additional VM is left running.
         effect = Effect.DELAYS if cause.process is Process.DRIFT else Effect.HALTS
@@ -237,9 +251,6 @@ def _within_cost(context: PlanningContext, one: Candidate) -> Candidate:
         found = None if keeps_size else successor_obstacle(context, one.member)
     if found is None or one.is_imminent:
         return one
-    # A later step of the rollout would be blocked as well, which forecasts must know.
-    if one.obstacle and one.obstacle.reason is Prevented.ROLLOUT_STEP:
-        return replace(one, obstacle=found, needs_person=True)
     return one.hindered(found, Effect.DELAYS, needs_person=True)
 
 

@@ -3,6 +3,7 @@
 Each entry has the serial number of a VM, or its name if it has none, and the letter of the reason. A capital letter is a
 request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
+A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
 ``<3`` after an entry says that the start of its drain was postponed by three minutes. It stands apart, so that older versions skip it.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
@@ -68,7 +69,7 @@ _ACTIONS = {
 _LETTERS = {value: letter for letter, value in (*_REASONS.items(), *_ACTIONS.items())}
 _ENTRY = re.compile(
     r"(?<!\S)(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
-    r"(?:/(?P<action>[a-z])(?P<sent>\d{0,2}))?"
+    r"(?:/(?P<action>[a-z])(?P<number>\d{0,2}))?"
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
     r"(?: <(?P<postponed>\d{1,6}))?(?!\S)"
 )
@@ -85,8 +86,7 @@ class DisruptionRecord:
         reason: None for entries of newer versions, which have no effect and are written again as ``unknown``.
         waits: It is only requested.
         action: What is done.
-        sent: How many requests of a change in place were accepted. For a drain alone, 1 when its hooks have ended it.
-            For an operation or maintenance, 1 if the VM was down before.
+        sent: How many requests of a change in place were accepted.
         drained_at: When its drain began.
         postponed: By how many minutes that is later than first recorded, because the hooks could not be called in time.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
@@ -94,6 +94,8 @@ class DisruptionRecord:
         restoring: Its drain is being undone.
         acted_at: When the action was requested. It is written before the request, which is therefore never repeated.
         unknown: The entry of a newer version.
+        hooks_are_done: The action is a drain alone, and its hooks have ended it.
+        was_down: The VM was down before its operation or maintenance, which is therefore not to blame if it stays down.
     """
 
     key: str
@@ -108,6 +110,8 @@ class DisruptionRecord:
     acted_at: datetime | None = None
     unknown: str = ""
     postponed: int = 0
+    hooks_are_done: bool = False
+    was_down: bool = False
 
     @property
     def text(self) -> str:
@@ -115,10 +119,11 @@ class DisruptionRecord:
         if self.reason is None:
             return self.unknown
         letter, action = _LETTERS[self.reason], _LETTERS[self.action]
+        number = self.sent or int(self.hooks_are_done or self.was_down)
         parts = (
             self.key if self.key.isdecimal() else f"{self.key}:",
             letter.upper() if self.waits else letter,
-            f"/{action}{self.sent or ''}" if action else "",
+            f"/{action}{number or ''}" if action else "",
             f"@{tag_values.format_start(self.drained_at)}"
             if self.drained_at
             else "-" * self.restoring,
@@ -229,12 +234,15 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
     reason, action = _REASONS.get(entry["reason"].lower()), _ACTIONS.get(entry["action"] or "")
     if reason is None or action is None:
         return DisruptionRecord(key, None, unknown=entry[0])
+    number = int(entry["number"] or 0)
     return DisruptionRecord(
         key=key,
         reason=reason,
         waits=entry["reason"].isupper(),
         action=action,
-        sent=int(entry["sent"] or 0),
+        sent=number if action is Action.UPDATE else 0,
+        hooks_are_done=number > 0 and action is Action.DRAIN,
+        was_down=number > 0 and action not in {Action.UPDATE, Action.DRAIN},
         drained_at=tag_values.parse_time(entry["drained"]),
         postponed=int(entry["postponed"] or 0),
         is_provisional=bool(entry["provisional"]),
@@ -250,7 +258,7 @@ def format_records(records: Iterable[DisruptionRecord]) -> str:
 
 
 def read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
-    """Return the records on the scale set. If it has lost that of a requested quarantine, its drain is requested again."""
+    """Return the records on the scale set. If it has lost them, the drains for quarantines are requested again, and others undone."""
     return observed.cached(LEAVING, lambda: _read_records(observed))
 
 
@@ -273,22 +281,25 @@ def _read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
     stored = tuple(map(with_known_times, parse_records(tag_values.read(observed, LEAVING))))
     lost = (key for key in lost_requests(observed) if all(key != record.key for record in stored))
     drains = (DisruptionRecord(key, Reason.ASKED, waits=True, action=Action.DRAIN) for key in lost)
-    return (*stored, *drains)
+    return (*stored, *drains) if observed.serials else _with_lost_drains(observed, *stored, *drains)
+
+
+def _with_lost_drains(
+    observed: Observed, *records: DisruptionRecord
+) -> tuple[DisruptionRecord, ...]:
+    """Undo the drain of each VM without traffic, also of one that has lost its own tags or that a command has named since."""
+    lost = _stopped(observed) - {member.name for member in observed.with_role}
+    found = {record.key: record for record in records}
+    for key in sorted(key_of(member) for member in observed.members if member.name in lost):
+        record = found.get(key, DisruptionRecord(key, Reason.DRAIN_ENDED))
+        if not (record.has_no_traffic or record.is_by_person):
+            found[key] = replace(record, restoring=True)
+    return tuple(found.values())
 
 
 def records_by_name(observed: Observed) -> dict[str, DisruptionRecord]:
-    """Return the records of the managed VMs that exist, by the name of the VM, in the order of ``evenkeel-leaving``.
-
-    If the scale set has lost its tags, each VM without traffic gets a record that undoes its drain.
-    """
+    """Return the records of the managed VMs that exist, by the name of the VM, in the order of ``evenkeel-leaving``."""
     records = read_records(observed)
-    if observed.serials is None and not tag_values.read(observed, LEAVING):
-        lost = without_traffic(observed)
-        keys = {key_of(member) for member in observed.owned if member.name in lost}
-        keys -= {record.key for record in records}
-        records += tuple(
-            DisruptionRecord(key, Reason.DRAIN_ENDED, restoring=True) for key in sorted(keys)
-        )
     names = {key_of(one): one.name for one in observed.owned} if records else {}
     return {
         names[record.key]: record for record in records if record.reason and record.key in names
@@ -312,7 +323,12 @@ def out_of_service(observed: Observed) -> frozenset[str]:
 
 
 def without_traffic(observed: Observed) -> frozenset[str]:
-    """Return the VMs to which one of the backend pools that were read sends no new connections."""
+    """Return the members to which one of the backend pools that were read sends no new connections."""
+    stopped = _stopped(observed)
+    return stopped and stopped.intersection(member.name for member in observed.owned)
+
+
+def _stopped(observed: Observed) -> frozenset[str]:
     pools = observed.backend_pools.values()
     return frozenset(name for pool in pools for name, is_on in pool.enabled.items() if not is_on)
 

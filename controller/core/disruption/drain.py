@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
-from controller.core.context.memory_updates import failure_of
+from controller.core.context.memory_updates import failure_of, unconfirmed_traffic
 from controller.core.disruption import drain_hooks
 from controller.core.disruption.hung import failed_before_drain, hung_vms
 from controller.core.disruption.pace import read_pace
@@ -102,8 +102,8 @@ def draining(
     if record.action is Action.DRAIN and context.fleet.drain and context.fleet.drain.hooks:
         # Commands that only read call no hooks. For them, the record has the result of the last calls.
         if is_known:
-            record = replace(record, sent=int(state.waits is None))
-        elif record.sent:
+            record = replace(record, hooks_are_done=state.waits is None)
+        elif record.hooks_are_done:
             state = replace(state, waits=None)
     return replace(record, is_provisional=False) if is_known else record, state
 
@@ -215,12 +215,20 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
                 Blocked(Prevented.DRAIN_STUCK if is_stuck else Prevented.DRAINING, words),
                 calls=calls,
             )
+    return _allowing_traffic(context, member)
+
+
+def _allowing_traffic(context: PlanningContext, member: Member) -> DrainState:
     pools = _pools(context, member, enabled=True)
     if pools.to_change:
         waits = Blocked(Prevented.DRAINING, "new connections are being allowed")
         return DrainState(waits, allows=pools.to_change)
     if pools.unread:
         return DrainState(Blocked(Prevented.DRAINING, pools.unread))
+    late = unconfirmed_traffic(context.memory, member.name)
+    if late and context.now < late.until:
+        words = "a request to stop its connections had no answer, and may still arrive"
+        return DrainState(Blocked(Prevented.DRAINING, words, until=late.until))
     may_be_down = read_pace(context.observed).may_have_stopped_traffic or any(
         pool.enabled.get(member.name) is False for pool in context.observed.backend_pools.values()
     )

@@ -7,13 +7,12 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption.budget import restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.model.availability import Answer, AvailabilitySource, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.suggestions import suggest
 from controller.core.protection import disruption_blockers
-from controller.core.rollout.failures import grace_period, progress_deadline
+from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -42,9 +41,8 @@ def find_maintenance(context: PlanningContext) -> Iterator[Candidate]:
             member, Reason.MAINTENANCE, why, Action.PERFORM_MAINTENANCE, is_scheduled=True
         )
         if record is None or record.acted_at is None:
-            is_passed_over = off_after_failure(context, member) or is_irreplaceable(context, member)
-            if offered and not is_passed_over:
-                yield unless_voter_missing(context, unless_broken(context, found))
+            if offered and not off_after_failure(context, member):
+                yield unless_broken(context, found)
         elif running := unfinished(context, found, record):
             yield running
         elif offered and context.now < record.acted_at + _AGAIN_AFTER:
@@ -61,12 +59,6 @@ def off_after_failure(context: PlanningContext, member: Member) -> Blocked | Non
     if context.availability[member.name].phase is not Phase.FAILED:
         return None
     return Blocked(Prevented.SWITCHED_OFF, "it is off after a failed operation", member.name)
-
-
-def is_irreplaceable(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM is the only one of its pool, and no other would be created to serve while it is restarted."""
-    pool = context.pools[member.name]
-    return pool.count == 1 and not restarts_with_substitute(context.fleet)
 
 
 def is_offered(context: PlanningContext, member: Member) -> bool:
@@ -111,8 +103,8 @@ def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRe
     """Whether the action of a record is in progress, or may have broken its VM."""
     if record.is_in_progress(member.instance, context.now):
         return True
-    if record.sent:
-        return False  # It was down before.
+    if record.was_down:
+        return False
     # What extensions, hooks and metrics say has nothing to do with the action, or may need the end of its drain.
     found = context.availability[member.name]
     is_own_state = found.source in {AvailabilitySource.AZURE, AvailabilitySource.HEALTH}
@@ -138,44 +130,6 @@ def unless_broken(context: PlanningContext, candidate: Candidate) -> Candidate:
     return candidate.hindered(
         _broken(context).get(candidate.action), Effect.HALTS, needs_person=True
     )
-
-
-def unless_voter_missing(context: PlanningContext, candidate: Candidate) -> Candidate:
-    """Keep a voter in service if the group is too small, or another one has been missing for long.
-
-    It then takes no place from a rollout or a repair.
-    """
-    fleet, missing = context.fleet, _missing_voter(context)
-    if context.health[candidate.member.name] is Answer.NO:
-        return candidate
-    if fleet.quorum and fleet.count == 2 and not restarts_with_substitute(fleet):
-        words = "one of two voters is no majority, so neither is taken out of service; add a third"
-        return candidate.hindered(Blocked(Prevented.QUORUM, words), Effect.HALTS, needs_person=True)
-    if missing is None:
-        return candidate
-    words = f"{missing.name} does not serve, so no other voter is taken out of service"
-    needs_person = context.fleet.repair is None or disruption_blockers.is_off_on_purpose(
-        context, missing
-    )
-    return candidate.hindered(
-        Blocked(Prevented.QUORUM, words), Effect.HALTS, needs_person=needs_person
-    )
-
-
-@once_per_context
-def _missing_voter(context: PlanningContext) -> Member | None:
-    fleet = context.fleet
-    if fleet.quorum is None or restarts_with_substitute(fleet):
-        return None
-    for one in context.by_phase.active:
-        is_down = (
-            context.health[one.name] is Answer.NO and one.name not in context.disruption_records
-        )
-        if disruption_blockers.is_off_on_purpose(context, one) or (
-            is_down and context.now >= context.since(one) + grace_period(fleet)
-        ):
-            return one
-    return None
 
 
 @once_per_context

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption import promised_places
+from controller.core.disruption import promised_places, turns
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.causes import URGENCY, find_candidates
@@ -16,16 +16,24 @@ from controller.core.disruption.remaining_budget import RemainingBudget
 from controller.core.disruption.work import (
     Work,
     has_substitutes,
-    is_committed,
     is_overdue,
+    is_under_way,
     needs_substitute,
     successors,
 )
+from controller.core.gate import floor
+from controller.core.gate.ledger import ledger_for_scale_in
+from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Reason
+from controller.core.model.tags import REPLACES
 from controller.core.placement import proven_surge
+from controller.core.placement.vacated import read_vacated
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
@@ -69,7 +77,8 @@ def select(context: PlanningContext) -> Selection:
     for member in in_order(context, in_line, lambda one: _rank(context, candidates[one.name])):
         one, record = candidates[member.name], records.get(member.name)
         work = Work(one, record) if record and one.has_begun(record) else None
-        obstacle = remaining_budget.take(one, work)
+        can_proceed = turns.can_proceed(context, one)
+        obstacle = remaining_budget.take(one, work) if can_proceed else one.obstacle
         if (
             obstacle
             and work
@@ -93,7 +102,9 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
     has_begun = one.has_begun(record)
     # The next attempt of a repair continues the previous one.
     continues = (
-        record is not None and is_committed(record) and (has_begun or record.reason is one.reason)
+        record is not None
+        and is_under_way(context, one.member, record)
+        and (has_begun or record.reason is one.reason)
     )
     # A VM that is closed for its last job keeps its successor, or it would take new jobs after each eviction of another.
     is_behind_closed = continues and one.is_imminent and bool(context.fleet.scale_in.idle_metric)
@@ -114,8 +125,9 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         one.reason is not Reason.ASKED,
         one.effect is Effect.HALTS,
         not has_begun,
-        not (record and record.restoring),
+        not (record and record.has_no_traffic),
         URGENCY[one.reason],
+        one.position,
     )
 
 
@@ -159,12 +171,36 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             room.subtract(() if is_extra else (pool, None))
         elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
             others.append(work)
+    if others:
+        leftovers = _leftovers(context, found) & surplus
+        room[None] -= sum(max(0, min(count, room[pool])) for pool, count in leftovers.items())
+    # The additional VM of a restart would stay in the place of a VM that was deleted first, whatever its zone.
+    vacated = {pool for pool, _ in read_vacated(context.observed).had}
     for work in others:
         pool = context.pools[work.member.name].name
-        if min(room[pool], room[None]) > 0:
+        would_stay = pool in vacated and work.record.action is not Action.REPLACE
+        if min(room[pool], room[None]) > 0 and not would_stay:
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
+
+
+def _leftovers(context: PlanningContext, replaced: Collection[str]) -> Counter[str]:
+    """Count the substitutes of each pool that a scale-in is about to remove.
+
+    One that is protected, or that the floor keeps for a VM which does not serve, would make other pools wait for good.
+    """
+    originals = context.pools.keys() - replaced
+    unused = [vm for vm in context.by_phase.active if vm.instance.tags.get(REPLACES) in originals]
+    if not unused:
+        return Counter()
+    ledger = ledger_for_scale_in(context, context.by_phase.active)
+    return Counter(
+        context.pools[vm.name].name
+        for vm in unused
+        if context.blockers.may_delete(vm.name)
+        if not floor.shortage(ledger, Proposal(vm, Kind.SCALE_IN, Reason.SCALE_IN))
+    )
 
 
 def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, Reason]:

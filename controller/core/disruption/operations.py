@@ -5,21 +5,20 @@ A VM that is protected, off, warm, in quarantine or busy with something else is 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import maintenance
-from controller.core.disruption.budget import fleet_budget
-from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.disruption.operations_record import (
     Reach,
-    from_tags,
     key_of_operation,
     needs_of,
     read_operations,
     tag_value,
 )
-from controller.core.disruption.order import has_several_places, needs_turn
+from controller.core.disruption.order import has_several_places
 from controller.core.lifecycle import tag_copies
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -44,10 +43,6 @@ _LATER = Blocked(Prevented.BUDGET, "other VMs come first")
 _TOO_MANY = Blocked(
     Prevented.BUDGET, f"{MAX_PASSED} VMs that come first cannot get the operation now"
 )
-_ONLY_VM = Blocked(
-    Prevented.AVAILABILITY,
-    "no other VM would serve meanwhile; to allow that, set update.maxUnavailable to 1",
-)
 
 
 def find_operations(context: PlanningContext) -> Iterator[Candidate]:
@@ -61,31 +56,20 @@ def find_operations(context: PlanningContext) -> Iterator[Candidate]:
         None, (_in_progress(context, one, record) for one, record in requested.values())
     )
     untagged = _untagged_outside_service(context)
-    remaining_budget, beyond = (
-        fleet_budget(context.fleet).total,
-        _beyond_the_list(context, untagged),
-    )
+    beyond = _beyond_the_list(context, untagged)
     hindered = sum(bool(tag_copies.obstacle(context, vm, {NEEDS: ""})) for vm in untagged)
-    for member, operation in _in_turn(context):
+    for position, (member, operation) in enumerate(_in_turn(context)):
         if member.name in requested:
             continue
-        found = maintenance.unless_broken(
-            context, _candidate(member, operation.action, operation.id)
-        )
-        found = maintenance.unless_voter_missing(context, found)
-        has_begun = found.has_begun(present_records(context).get(member.name))
-        obstacle = _obstacle(context, member, operation.action)
-        takes_turn = needs_turn(context, member)
-        has_place = remaining_budget > 0 or not takes_turn
-        if obstacle:
-            found = found.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle is _ONLY_VM)
-        elif not has_begun and hindered > MAX_PASSED:
+        found = replace(_candidate(member, operation.action, operation.id), position=position)
+        found = maintenance.unless_broken(context, found)
+        if obstacle := _obstacle(context, member, operation.action):
+            found = found.hindered(obstacle, Effect.FORBIDS)
+            hindered += 1
+        elif hindered > MAX_PASSED:
             found = found.hindered(_TOO_MANY, Effect.DELAYS, needs_person=True)
-        elif not has_begun and (not has_place or member.name in beyond):
+        elif member.name in beyond or context.availability[member.name].is_starting:
             found = found.hindered(_LATER, Effect.DELAYS)
-        is_in_line = obstacle is None and (has_begun or member.name not in beyond)
-        remaining_budget -= is_in_line and (takes_turn or has_begun)
-        hindered += obstacle is not None
         yield found
 
 
@@ -162,8 +146,6 @@ def _obstacle(context: PlanningContext, member: Member, action: Action) -> Block
     phase = classify(member.instance, context.now)
     if found := found or maintenance.off_after_failure(context, member):
         return found
-    if maintenance.is_irreplaceable(context, member):
-        return _ONLY_VM
     is_busy = record is not None and record.reason not in {Reason.OPERATION, Reason.DRAIN_ENDED}
     if (
         record
@@ -185,7 +167,7 @@ def _reach(context: PlanningContext) -> Mapping[str, Reach]:
     """Return how far each operation of the spec is, by its key."""
     recorded = read_operations(context.observed)
     found = {
-        key: recorded.get(key) or _unrecorded(context, key)
+        key: recorded.get(key) or _unrecorded(context)
         for key in map(key_of_operation, context.fleet.operations)
     }
     for member, record in begun(context, Reason.OPERATION):
@@ -197,10 +179,10 @@ def _reach(context: PlanningContext) -> Mapping[str, Reach]:
     return found
 
 
-def _unrecorded(context: PlanningContext, key: str) -> Reach:
-    """A new operation includes all present VMs. If the scale set has lost its tags, only the VMs know which of them need it."""
+def _unrecorded(context: PlanningContext) -> Reach:
+    """A new operation includes all present VMs. After a loss of the scale set's tags, one that no VM asks for has ended."""
     if context.observed.serials is None:
-        return from_tags(context.observed, key)
+        return Reach()
     return Reach(0, context.open_serials.serials.next - 1)
 
 

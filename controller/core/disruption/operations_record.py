@@ -81,8 +81,11 @@ def from_tags(observed: Observed, key: str) -> Reach:
 
 
 def read_operations(observed: Observed) -> dict[str, Reach]:
-    """Read ``evenkeel-operation``, and the tags of the VMs as far as it refers to them."""
+    """Read ``evenkeel-operation``, and the tags of the VMs as far as it refers to them or is lost."""
     entries = parse_operations(tag_values.read(observed, OPERATIONS))
+    if observed.serials is None:
+        keys = sorted({key for vm in observed.managed for key in needs_of(vm)} - entries.keys())
+        entries |= {key: from_tags(observed, key) for key in keys if _ENTRY.fullmatch(key)}
     for key, reach in entries.items():
         if _TAGGED in reach.passed:
             passed = (reach.passed - {_TAGGED}) | from_tags(observed, key).passed

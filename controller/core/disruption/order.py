@@ -24,12 +24,6 @@ def state_rank(context: PlanningContext, member: Member) -> int:
     return min(rank, _UNREACHED_RANK) if member.name in context.unreached else rank
 
 
-def needs_turn(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM serves, or is about to. Any other one waits in no queue, because those before it may be waiting for it."""
-    found = context.availability[member.name]
-    return found.is_available or found.is_starting
-
-
 def has_several_places(fleet: Fleet) -> bool:
     """Whether several VMs are worked on at a time. They should share a domain, or they would wait for each other."""
     budget = fleet_budget(fleet)

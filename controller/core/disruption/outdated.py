@@ -5,14 +5,11 @@ from __future__ import annotations
 import hashlib
 from dataclasses import replace
 from datetime import timedelta
-from itertools import islice
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import promised_places
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
-from controller.core.disruption.order import in_order
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.rollout import adopted, advance, failures, in_place, members, sources, steps
 from controller.core.rollout.obstacles import not_serving, pause_of
@@ -20,7 +17,7 @@ from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action, ReplacePolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -34,7 +31,6 @@ _EXPIRY_SPREAD = 0.2
 _NEVER = Blocked(
     Prevented.NEEDS_REPLACEMENT, "only a new VM can get this change, and update.replace is Never"
 )
-_NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
 
 
 def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
@@ -57,10 +53,7 @@ def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterator[Candidate]:
     old = members.outdated(context, pool, progress)
-    may_begin, skipped = (
-        _within_step(context, pool, progress, old),
-        steps.skipped(context, pool, progress),
-    )
+    skipped = steps.skipped(context, pool, progress)
     is_rollback = progress.state is State.ROLLED_BACK
     why = "its template was rolled back" if is_rollback else "its template or size is outdated"
     restarted = (
@@ -74,7 +67,7 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         action = in_place.action_for(context, pool, progress, member)
         if action is Action.UPDATE and not is_never and _is_being_replaced(context, member):
             action = Action.REPLACE
-        is_scheduled = not is_rollback and not _is_long_unhealthy(context, member)
+        is_scheduled = not is_rollback and not is_long_unhealthy(context, member)
         is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
         its_why = restarted if is_restarted else why
         if member.adopted:
@@ -84,9 +77,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
             found = found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
         if common:
             found = found.hindered(common[0], common[1], needs_person=common[2])
-        if member.name not in may_begin and not common:
-            is_last = skipped.get(member.name) is steps.AFTER_THE_OTHERS
-            found = found.hindered(steps.AFTER_THE_OTHERS if is_last else _NEXT_STEP, Effect.HALTS)
+        elif skipped.get(member.name) is steps.AFTER_THE_OTHERS:
+            found = found.hindered(steps.AFTER_THE_OTHERS, Effect.HALTS)
         yield found
 
 
@@ -94,36 +86,6 @@ def _is_being_replaced(context: PlanningContext, member: Member) -> bool:
     """Whether a rollout has marked a VM for replacement. A process that lacks the earlier template would mark it again and again."""
     record = context.disruption_records.get(member.name)
     return bool(record and record.reason is Reason.DRIFTED and record.action is Action.REPLACE)
-
-
-def _within_step(
-    context: PlanningContext, pool: Pool, progress: Progress, old: Sequence[Member]
-) -> set[str]:
-    """Return as many VMs as the step allows, first those that are out of service, then the marked ones."""
-    count, skipped = (
-        steps.may_change(context, pool, progress),
-        steps.skipped(context, pool, progress),
-    )
-    if count >= len(old):
-        return {one.name for one in old if one.name not in skipped}
-    changing = {
-        name: record.drained_at is not None or record.acted_at is not None
-        for name, record in present_records(context).items()
-        if not record.waits
-        and record.reason in REPLACEMENTS
-        and record.action in {Action.REPLACE, Action.UPDATE}
-    }
-    others = [one for one in old if one.name not in skipped]
-
-    def rank(one: Member) -> tuple[bool, ...]:
-        # The marked VM may be waiting for one that does not come back by itself.
-        is_silent = context.availability[one.name].is_overdue(context.now)
-        is_down = _is_long_unhealthy(context, one) or is_silent or one.name in context.unreached
-        is_kept = promised_places.obstacle(context, one, Reason.DRIFTED) is not None
-        return not changing.get(one.name), not is_down, is_kept, one.name not in changing
-
-    ordered = in_order(context, others, rank)
-    return {one.name for one in islice(ordered, count)}
 
 
 def _obstacle(
@@ -145,7 +107,8 @@ def _obstacle(
     return (broken, Effect.DELAYS, False) if broken else None
 
 
-def _is_long_unhealthy(context: PlanningContext, member: Member) -> bool:
+def is_long_unhealthy(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM has been unhealthy for the grace period."""
     if context.health[member.name] is not Answer.NO:
         return False
     return context.now >= context.since(member) + failures.grace_period(context.fleet)

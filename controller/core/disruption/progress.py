@@ -102,10 +102,7 @@ def _waiting(candidate: Candidate, streak: Streak) -> Candidate:
     """Return a candidate with the wait, unless it has an obstacle that halts it for longer."""
     other, until = candidate.obstacle, streak.continues_at
     ends_earlier = other is not None and other.until is not None and other.until < until
-    is_only_behind = other is not None and other.reason in {
-        Prevented.COOLDOWN,
-        Prevented.ROLLOUT_STEP,
-    }
+    is_only_behind = other is not None and other.reason is Prevented.COOLDOWN
     if candidate.effect >= Effect.HALTS and not (ends_earlier or is_only_behind):
         return candidate
     words = (

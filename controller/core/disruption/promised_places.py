@@ -14,14 +14,14 @@ from controller.core.disruption.budget import budget_of
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags
-from controller.core.model.availability import Answer, is_degraded_since_creation
+from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.rollout import advance, failures, members, outage, second_try
-from controller.spec.values import Action
+from controller.core.stateful.names import has_wanted_slot
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -59,29 +59,64 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         before = moved(counts, pool, target, origin)
         promise = _promises(context).broken_by_move(before, pool, origin, target)
         return refusal(context.topology, origin, promise, None) if promise else None
-    if _is_doubtful_in_surplus(context, member):
-        return kept_in_doubt(context, member, reason)
+    if context.health[member.name] is not Answer.YES and _surplus(
+        context, context.pools[member.name]
+    ):
+        return None  # No scale-in will come first: the floor keeps the VMs that work while this one may not.
     return context.cached(
         (obstacle, pool, origin),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
 
 
-def _is_doubtful_in_surplus(context: PlanningContext, member: Member) -> bool:
-    """Whether no scale-in will come first, because surplus VMs that work are kept while this one may not."""
-    pool = context.pools[member.name]
-    has_surplus = _total(_standing(context), pool) > pool.count
-    return has_surplus and context.health[member.name] is not Answer.YES
+def obstacle_to_deletion(
+    context: PlanningContext, member: Member, reason: Reason
+) -> Blocked | None:
+    """Return the ``obstacle``, or that a promise needs a VM in the place of this one, and none has started there yet.
+
+    In a pool with surplus VMs the floor does not wait for that VM, and no other is created if it fails.
+    """
+    found, pool = obstacle(context, member, reason), context.pools[member.name]
+    if found or not (_surplus(context, pool) and is_bound(context, member, reason)):
+        return found
+    if successor := _successors(context).get(member.name):
+        return _waits_for_successor(context, member, successor)
+    leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
+    unsure = {member.name, *leaving}
+    unsure.update(name for name in context.availability if _is_worse(context, name, member))
+    if promise := kept_promises.needing_moves(context, pool, without=unsure):
+        words = f"it may work, so another VM must serve in its place first, to keep {promise}"
+        return Blocked(Prevented.AVAILABILITY, words)
+    return None
 
 
-def kept_in_doubt(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
-    """Return that a VM which may work stays, because it would get no successor and its domain needs it."""
-    is_given_up = reason is Reason.ASKED or is_degraded_since_creation(member.instance, context.now)
-    is_kept = is_bound(context, member, reason) and _is_doubtful_in_surplus(context, member)
-    if is_given_up or not (is_kept and kept_promises.without_successor(context, member)):
+def _is_worse(context: PlanningContext, name: str, than: Member) -> bool:
+    """Whether a VM cannot take the place of one that may work: it is starting or down, or only it has a failed operation."""
+    state, other = context.availability[name], context.availability[than.name]
+    has_failed = state.phase is Phase.DEGRADED and other.phase is not Phase.DEGRADED
+    return state.is_starting or state.is_unavailable or has_failed
+
+
+def _waits_for_successor(
+    context: PlanningContext, member: Member, successor: Member
+) -> Blocked | None:
+    """Return that a successor which a promise needs is worse than the VM, or only may serve although the VM does."""
+    is_less_certain = (
+        context.health[member.name] is Answer.YES
+        and context.health[successor.name] is not Answer.YES
+    )
+    if not (is_less_certain or _is_worse(context, successor.name, member)):
         return None
-    words = f"it may work, and its {context.topology.noun} needs a VM; repair or replace it"
-    return Blocked(Prevented.AVAILABILITY, words)
+    pool, counts = context.pools[member.name], _standing(context)
+    without = counts - Counter([_place(context, successor)])
+    promise = _promises(context).broken_by(counts, without, pool.name)
+    words = f"{successor.name} must serve first, to keep {promise}"
+    return Blocked(Prevented.AVAILABILITY, words) if promise else None
+
+
+def _surplus(context: PlanningContext, pool: Pool) -> int:
+    """Count the VMs that would take the places of others instead of successors."""
+    return max(0, _total(_standing(context), pool) - pool.count)
 
 
 def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
@@ -92,7 +127,7 @@ def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> 
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    if budget_of(context.fleet, pool).missing or _total(_standing(context), pool) > pool.count:
+    if budget_of(context.fleet, pool).missing or _surplus(context, pool):
         return None
     others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)
@@ -124,8 +159,8 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that only domains in which a successor would weaken a promise can take one."""
     topology, counts = context.topology, _standing(context)
     pool, origin = context.pools[member.name], topology.domain_of(member)
-    if _total(counts, pool) > pool.count:
-        return kept_promises.without_successor(context, member) or _uneven_surplus(context, member)
+    if _surplus(context, pool):
+        return _scale_in_first(context, member)
     offers = _offers(context, pool)
     if origin in topology.eligible and not offers.refusal_in(topology.place_of(origin)):
         return None
@@ -142,14 +177,13 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     return refusal(topology, origin, broken[0], offers.refusal_in(topology.place_of(origin)))
 
 
-def _uneven_surplus(context: PlanningContext, member: Member) -> Blocked | None:
-    """Return that a scale-in chooses the surplus VMs. Replacements would get no successors, and take several from one domain."""
-    if context.fleet.identity:
-        return None  # A slot gets its next VM in the same domain, however many other slots are surplus.
+def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a scale-in chooses the surplus VMs. Replacements would get no successors, and take VMs that a domain needs."""
     pool, counts = context.pools[member.name], _standing(context)
-    together = min(_total(counts, pool) - pool.count, budget_of(context.fleet, pool).total)
+    together = min(_surplus(context, pool), budget_of(context.fleet, pool).total)
     without = counts - Counter({_place(context, member): together})
-    promise = _promises(context).broken_by(counts, without, pool.name)
+    promise = kept_promises.needing_moves(context, pool, without={member.name})
+    promise = promise or _promises(context).broken_by(counts, without, pool.name)
     return (
         Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {promise}") if promise else None
     )
@@ -219,7 +253,9 @@ def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
             had |= _before_deletion(context, member)
     down: frozenset[str] = frozenset()
     if any(failures.is_watched(context, *rollout) for rollout in advance.running(context)):
-        deleted = (member for member in outage.old_vms_down(context) if member.name in reasons)
+        # A scale-in may only deallocate its VM, which would count twice when it runs again.
+        replaced = {name for name, reason in reasons.items() if reason is not Reason.SCALE_IN}
+        deleted = (member for member in outage.old_vms_down(context) if member.name in replaced)
         down = second_try.still_down(context, stored.down.union(context.domains(deleted)))
     text = Vacated(had, down).text
     if text != tag_values.read(context.observed, tags.VACATED):
@@ -231,7 +267,7 @@ def _before_deletion(context: PlanningContext, member: Member) -> Counts:
     place, counts = _place(context, member), _standing(context)
     pool, successor = context.pools[member.name], _successors(context).get(member.name)
     if successor is None:
-        return Counter({place: counts[place]} if _total(counts, pool) <= pool.count else {})
+        return Counter({} if _surplus(context, pool) else {place: counts[place]})
     is_elsewhere = _place(context, successor) != place
     is_certain = successor not in context.by_phase.creating
     return Counter({} if is_certain else {place: counts[place] + is_elsewhere})
@@ -261,31 +297,25 @@ def _helpers(context: PlanningContext) -> Sequence[Member]:
     """Return the surplus VMs that were created for another one which is not being replaced, as during an operation."""
     gone = {*context.lost, *_successors(context)}
     vms = [vm for vm in context.by_phase.active if vm.name not in gone]
-    originals = {vm.name for vm in vms} - _being_replaced(context)
+    originals = {vm.name for vm in vms} - kept_promises.being_replaced(context)
     found: list[Member] = []
     for pool in context.fleet.pools:
         own = context.members_of(pool, reversed(vms))
-        surplus = max(0, _total(_standing(context), pool) - pool.count)
-        found += [vm for vm in own if vm.instance.tags.get(tags.REPLACES) in originals][:surplus]
+        helpers = [vm for vm in own if vm.instance.tags.get(tags.REPLACES) in originals]
+        found += helpers[: _surplus(context, pool)]
     return found
-
-
-def _being_replaced(context: PlanningContext) -> set[str]:
-    return {
-        name
-        for name, record in context.disruption_records.items()
-        if record.action is Action.REPLACE and not record.waits
-    }
 
 
 @once_per_context
 def _staying(context: PlanningContext) -> Counts:
+    """Count the VMs that have a place. Those of surplus slots have none, whatever the spread."""
     return _count(
         context,
         (
             member
             for member in context.by_phase.active
             if member.name not in context.lost and member.name not in _successors(context)
+            if not context.fleet.identity or has_wanted_slot(context.fleet, member.instance)
         ),
     )
 
@@ -305,7 +335,7 @@ def _vacancies(context: PlanningContext) -> Counts:
 @once_per_context
 def _successors(context: PlanningContext) -> Mapping[str, Member]:
     """Return the successors by the names of the VMs that they are replacing."""
-    replaced = _being_replaced(context)
+    replaced = kept_promises.being_replaced(context)
     if not replaced:
         return {}
     found: dict[str, Member] = {}
@@ -315,7 +345,7 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
     for member in reversed(context.by_phase.active):
         old, pool = member.instance.tags.get(tags.REPLACES, ""), context.pools[member.name]
         is_successor = old in replaced and context.pools.get(old) is pool and old not in found
-        if is_successor and member.name not in replaced and surplus[pool.name] > 0:
+        if is_successor and surplus[pool.name] > 0:
             found[old] = member
             surplus[pool.name] -= 1
     return found

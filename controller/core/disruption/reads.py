@@ -10,8 +10,9 @@ from controller.core.disruption import disruption_records
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles
-from controller.core.model.serials import member_name
+from controller.core.model.serials import member_name, read_open_serials
 from controller.core.model.tags import ROLE
+from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.rollout import versions
 from controller.core.rollout.member_tags import differing_tags
@@ -22,7 +23,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.observed import Memory, Observed
+    from controller.core.model.observed import Member, Memory, Observed
     from controller.spec.values import Fleet
     from providers.base import Document
 
@@ -70,14 +71,26 @@ def _with_doubtful_role(fleet: Fleet, observed: Observed) -> list[str]:
     return [*stale, *untagged[: tag_copies.MAX_PER_PASS], *ended]
 
 
+def has_lost_tags(observed: Observed) -> bool:
+    """Whether only the backend pools still show which VMs were drained."""
+    return observed.exists and observed.serials is None
+
+
+def backends_to_read(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
+    """Return the VMs to look for in backend pools."""
+    if not has_lost_tags(observed):
+        return observed.owned
+    serials = read_open_serials(fleet, observed)
+    return (*observed.owned, *find_unclaimed(fleet, observed, serials, observed.observed_at))
+
+
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
-    has_lost_tags = observed.exists and observed.serials is None
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
     # A scale-in must know which VMs get no connections before it chooses others.
     may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
-    if not is_drained and not (fleet.drain and (has_lost_tags or may_begin)):
+    if not is_drained and not (fleet.drain and (has_lost_tags(observed) or may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
     return tuple(

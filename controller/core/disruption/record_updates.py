@@ -15,11 +15,10 @@ from controller.core.disruption.disruption_records import (
     read_records,
 )
 from controller.core.disruption.outcome import Outcomes
+from controller.core.disruption.replacement import outlives_deletion
 from controller.core.model import tag_values, tags
-from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
-from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
 
@@ -30,8 +29,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
-
-_NOT_APPROVED = Blocked(Prevented.APPROVAL, "a scale-in that is not approved would delete it")
 
 
 def update_records(context: PlanningContext, draft: PlanDraft) -> None:
@@ -44,7 +41,6 @@ def update_records(context: PlanningContext, draft: PlanDraft) -> None:
         _report_unreadable_locks(draft)
         return
     _end_others(outcomes)
-    _return_unapproved(outcomes)
     actions.undo_refused_updates(outcomes)
     _excuse_surplus(draft)
     _write_tags(outcomes, newly_marked)
@@ -55,7 +51,9 @@ def _decide_about_candidates(outcomes: Outcomes) -> list[Candidate]:
     context = outcomes.context
     selection = marking.select(context)
     # A scale-in may delete a VM that was to be replaced or restarted.
-    decided = {*outcomes.disruption_records, *(member.name for member in outcomes.draft.deleted)}
+    draft, candidates = outcomes.draft, find_candidates(context).values()
+    staying = {one.member.name for one in candidates if outlives_deletion(context, draft, one)}
+    decided = {*outcomes.disruption_records, *({vm.name for vm in draft.deleted} - staying)}
     new = [candidate for candidate in selection.new if candidate.member.name not in decided]
     for candidate in new:
         outcomes.add(candidate, _new_record(context, candidate), Stage.MARKED)
@@ -129,9 +127,13 @@ def _new_record(context: PlanningContext, one: Candidate) -> DisruptionRecord:
         key_of(one.member), None
     )
     before = before if before.reason is one.reason else before.undrained()
-    return replace(
-        before, reason=one.reason, waits=False, action=one.action, sent=0, acted_at=None, unknown=""
-    )
+    return DisruptionRecord(
+        before.key,
+        one.reason,
+        action=one.action,
+        stays_drained=before.stays_drained,
+        restoring=before.restoring,
+    ).with_drain_of(before)
 
 
 def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
@@ -224,31 +226,6 @@ def _end_others(outcomes: Outcomes) -> None:
             record and member.name not in outcomes.disruption_records and member.name not in deleted
         ):
             _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
-
-
-def _return_unapproved(outcomes: Outcomes) -> None:
-    """Give traffic back to VMs that other work has drained and a scale-in has chosen, while that waits for an approval."""
-    context = outcomes.context
-    if not (context.disruption_records and is_scale_in_unapproved(context)):
-        return
-    for member in outcomes.draft.deleted:
-        record = present_records(context).get(member.name)
-        is_held = outcomes.draft.admitted[member.name].reason is Reason.SCALE_IN
-        if not (record and is_held and _can_serve_again(context, member, record)):
-            continue
-        request = find_candidates(context).get(member.name)
-        if request and record.reason is Reason.ASKED and record.acted_at is None:
-            outcomes.restore(request, record, Stage.PENDING, _NOT_APPROVED)
-        else:
-            _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
-
-
-def _can_serve_again(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether a VM is drained neither by a person nor for the scale-in itself, and has survived any request."""
-    is_on_purpose = record.is_by_person or record.stays_drained or record.reason is Reason.SCALE_IN
-    is_busy = record.is_in_progress(member.instance, context.now)
-    is_broken = record.acted_at is not None and context.health[member.name] is not Answer.YES
-    return record.has_no_traffic and not (is_on_purpose or is_busy or is_broken)
 
 
 def _of_other_vms(context: PlanningContext) -> dict[str, DisruptionRecord | None]:

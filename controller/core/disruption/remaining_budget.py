@@ -6,7 +6,6 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of, fleet_budget
-from controller.core.disruption.candidate import Effect
 from controller.core.disruption.disruption_records import format_records, key_of, read_records
 from controller.core.disruption.drain import must_be_idle
 from controller.core.disruption.pace import read_pace
@@ -15,6 +14,7 @@ from controller.core.disruption.work import (
     has_substitutes,
     is_committed,
     is_overdue,
+    is_under_way,
     needs_substitute,
 )
 from controller.core.model import tag_values, tags
@@ -60,11 +60,6 @@ def _is_marked(context: PlanningContext, pool: Pool) -> bool:
         for name, record in context.disruption_records.items()
         if not record.waits
     )
-
-
-def _may_have_served(one: Candidate, work: Work | None) -> bool:
-    """Whether a VM was taken out of service for another reason than a repair."""
-    return work is not None and is_committed(work.record) and one.reason not in REPAIRS
 
 
 def _waits_for_job(context: PlanningContext, work: Work) -> bool:
@@ -143,16 +138,12 @@ class RemainingBudget:
             self._surplus[pool] -= 1
             self._substitutes[pool] = max(0, self._substitutes[pool] - 1)
             return None
-        obstacle = (
-            None
-            if is_free or (work and is_committed(work.record))
-            else self._in_budget(one, pool, work)
-        )
+        obstacle = None if is_free or self._is_under_way(work) else self._in_budget(one, pool, work)
         if obstacle is None and work is None:
             obstacle = self._begin(one, pool)
         if obstacle is None and not is_free:
             self._places(one, work).subtract((pool, None))
-            if _may_have_served(one, work) and self._is_down(one):
+            if self._may_have_served(one, work) and self._is_down(one):
                 # It may be down because of the work on it, so it uses a place of each kind.
                 self._left_for_down.subtract((pool, None))
             if work:
@@ -161,11 +152,18 @@ class RemainingBudget:
                 self._closed.update((pool, None))
         return obstacle
 
+    def _is_under_way(self, work: Work | None) -> bool:
+        return work is not None and is_under_way(self._context, work.member, work.record)
+
+    def _may_have_served(self, one: Candidate, work: Work | None) -> bool:
+        """Whether a VM was taken out of service for another reason than a repair."""
+        return self._is_under_way(work) and one.reason not in REPAIRS
+
     def _is_down(self, one: Candidate) -> bool:
         return self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS
 
     def _places(self, one: Candidate, work: Work | None) -> Counter[str | None]:
-        was_down = self._is_down(one) and not _may_have_served(one, work)
+        was_down = self._is_down(one) and not self._may_have_served(one, work)
         return self._left_for_down if was_down else self._left
 
     def take_substitute(self, one: Candidate) -> bool:
@@ -180,8 +178,6 @@ class RemainingBudget:
     def _in_budget(self, one: Candidate, pool: str, work: Work | None) -> Blocked | None:
         if work and self._context.observed.locks is None:
             return None
-        if one.effect is Effect.HALTS:
-            return one.obstacle
         if one.is_imminent and self._closed[None]:
             # A job can take hours, and an eviction does not wait. The surge and the floor still apply.
             left = self._left + self._closed

@@ -14,7 +14,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
 from controller.core.disruption.remaining_budget import NO_LOCKS
-from controller.core.disruption.work import is_committed, successors
+from controller.core.disruption.work import is_committed, is_under_way, successors
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
@@ -23,6 +23,7 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason
 from controller.core.protection import limits
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.stateful.names import slot_words
 from controller.spec.values import Action
 
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
@@ -39,16 +41,32 @@ if TYPE_CHECKING:
 def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
     """Decide about each VM whose record was observed."""
     works = [
-        work for work in marking.select(context).active if work.member.name not in draft.admitted
+        work
+        for work in marking.select(context).active
+        if work.member.name not in draft.admitted
+        or outlives_deletion(context, draft, work.candidate)
     ]
     if not works:
         return
-    # VMs that are out of service are counted before any other is taken out.
-    works.sort(key=lambda work: (not is_committed(work.record), not work.record.restoring))
+    works.sort(key=lambda work: _rank(context, work))
     advancer = _Advancer(Outcomes(context, draft), works)
     for work in works:
         advancer.advance(work)
     advancer.gate.delete(advancer.deletions)
+
+
+def _rank(context: PlanningContext, work: Work) -> tuple[bool, ...]:
+    """VMs that are out of service, or about to be evicted, are counted before any other is taken out."""
+    is_out = is_under_way(context, work.member, work.record)
+    is_lost = work.candidate.is_imminent and not is_out
+    return not is_out, not is_lost, not is_committed(work.record), not work.record.restoring
+
+
+def outlives_deletion(context: PlanningContext, draft: PlanDraft, candidate: Candidate) -> bool:
+    """Whether a VM is changed in place while its deletion waits for an approval. It may stay, so it is not left half changed."""
+    admitted = draft.admitted.get(candidate.member.name)
+    is_scaled_in = admitted is not None and admitted.reason is Reason.SCALE_IN
+    return is_scaled_in and candidate.action is Action.UPDATE and is_scale_in_unapproved(context)
 
 
 def _is_down_by_itself(context: PlanningContext, member: Member) -> bool:
@@ -129,7 +147,8 @@ class _Advancer:
     def _obstacle(self, work: Work) -> Blocked | None:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""
         is_start = work.record.action is Action.START
-        if work.candidate.effect is Effect.HALTS and (is_start or not is_committed(work.record)):
+        is_out = is_under_way(self._context, work.member, work.record)
+        if work.candidate.effect is Effect.HALTS and (is_start or not is_out):
             return work.candidate.obstacle
         return None if is_start else self.gate.admit(self._proposal(work))
 
@@ -137,7 +156,7 @@ class _Advancer:
         context, one, record, outcomes = self._context, work.candidate, work.record, self._outcomes
         if one.reason in PLANNED_RESTARTS and not record.has_no_traffic:
             # Later it is not known any more: the drain alone may make the probe fail.
-            record = replace(record, sent=int(_is_down_by_itself(context, one.member)))
+            record = replace(record, was_down=_is_down_by_itself(context, one.member))
         is_drained = record.action is Action.DRAIN or (
             record.action is not Action.START and drain.is_needed(context, one.member)
         )
@@ -146,9 +165,6 @@ class _Advancer:
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None
-        if needed_back and record.is_provisional:
-            outcomes.add(one, record, Stage.DRAINING, needed_back)
-            return
         record, state = (
             drain.draining(context, one, record) if is_drained else (record, drain.DrainState())
         )

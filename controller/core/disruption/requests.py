@@ -29,10 +29,6 @@ _WHY = {
     Action.DEALLOCATE: "a person asked to deallocate it",
     Action.DRAIN: "a person asked to drain it",
 }
-_ONLY_VM = Blocked(
-    Prevented.AVAILABILITY,
-    "no other VM would serve; add one, or withdraw the request with --cancel",
-)
 _NOT_IN = {
     Action.RESTART: (PowerState.STOPPED, PowerState.DEALLOCATED),
     Action.REDEPLOY: (PowerState.DEALLOCATED,),
@@ -59,21 +55,11 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
             words = f"it is {member.instance.power_state}; start it, or withdraw the request with --cancel"
             off = Blocked(Prevented.SWITCHED_OFF, words)
             yield candidate.hindered(off, Effect.FORBIDS, needs_person=True)
-        elif record.acted_at is None and _is_only_vm(context, member, record):
-            yield candidate.hindered(_ONLY_VM, Effect.FORBIDS, needs_person=True)
         elif not _is_carried_out(context, member, record):
             yield candidate
         elif record.is_by_person and member.instance.power_state is not PowerState.RUNNING:
             words = f"it stays off until {suggest('start', context.fleet.title, member.name)}"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)
-
-
-def _is_only_vm(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether no wait lets a pool do without a VM. Its request must not keep a place in the budget from other work."""
-    pool = context.pools[member.name]
-    is_alone = pool.count == len(context.members_of(pool, context.by_phase.active)) == 1
-    interrupts = record.action not in {Action.REPLACE, Action.START}
-    return is_alone and interrupts and context.serving[member.name] is Answer.YES
 
 
 def _is_carried_out(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:

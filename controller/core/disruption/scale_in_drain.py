@@ -114,7 +114,8 @@ class _Drainer:
         if not drain.is_needed(context, member):
             return True
         if obstacle := self._obstacle(one, before):
-            if before is None or (obstacle is _RETURNING and before.reason is Reason.SCALE_IN):
+            # Its recorded drain is why it was chosen. Without that, the scale-in would change back to the VM that is returning.
+            if before is None or (obstacle is _RETURNING and before.drained_at):
                 outcomes.add(one, before, Stage.PENDING, obstacle)
             else:
                 self._keep_request(one, before, obstacle)

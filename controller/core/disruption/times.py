@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
 from controller.core.disruption.candidate import present_records
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
 from controller.core.lifecycle.availability import is_ordinary_start
@@ -98,9 +99,13 @@ def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]
 def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
     """Record since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
-    needs_times = bool(context.fleet.repair or context.disruption_records or is_rolling)
-    # With these times, commands beside a daemon find its lasting wait, too.
-    records_all = needs_times and (context.memory.is_first_pass or context.memory.lasting_wait)
+    has_work = context.disruption_records or causes.all_candidates(context)
+    needs_times = bool(context.fleet.repair or has_work or is_rolling)
+    # With these times, commands beside a daemon find that the fleet is stalled, too.
+    long_ago = context.now - PROGRESS_DEADLINE
+    is_long_down = any(since <= long_ago for *_, since in context.memory.not_serving_since)
+    may_stall = is_long_down or context.memory.lasting_wait
+    records_all = needs_times and (context.memory.is_first_pass or may_stall)
     keeps_stored = needs_times and bool(before.not_serving or before.unhealthy)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
     failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()

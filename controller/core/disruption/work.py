@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import restarts_with_substitute
+from controller.core.disruption.disruption_records import without_traffic
 from controller.core.model import tags
 from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.protection.locks import describe_scope, scale_set_deletion_lock
@@ -47,10 +48,23 @@ class Work:
 
 
 def is_committed(record: DisruptionRecord) -> bool:
-    """Whether a VM was taken out of service or is being changed, so that the work keeps its place."""
+    """Whether a VM was taken out of service or is being changed, or its drain is recorded."""
     return record.acted_at is not None or (
         record.drained_at is not None and not record.stays_drained
     )
+
+
+def is_under_way(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether work keeps its place. That needs more than the record of a drain whose VM still has its connections."""
+    is_only_recorded = record.is_provisional and record.acted_at is None
+    if is_only_recorded and member.name not in _without_traffic(context):
+        return False
+    return is_committed(record)
+
+
+@once_per_context
+def _without_traffic(context: PlanningContext) -> frozenset[str]:
+    return without_traffic(context.observed)
 
 
 def is_overdue(context: PlanningContext, record: DisruptionRecord) -> bool:

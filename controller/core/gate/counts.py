@@ -33,6 +33,13 @@ _MAY_SERVE = {
     Answer.NO: (),
 }
 """The counts that a VM belongs to: that of the certainly serving VMs, and that of those that may serve."""
+_OUTSIDE_THE_VM = frozenset(
+    {
+        AvailabilitySource.ADMIT_HOOK,
+        AvailabilitySource.BACKEND_HEALTH,
+        AvailabilitySource.IDLE_METRIC,
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +52,11 @@ class ServingCounts:
         present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool; None is the fleet.
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
-        unseen: VMs without a power state, or being patched. They may be off, so they do not count, but may serve, so they are not deleted.
+        unseen: VMs that do not count, but that the floor keeps as if they served, such as those without a power state or being patched.
         starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
+        doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
+        not_up: The other VMs that only may serve. They replace none of the ``doubted`` ones.
     """
 
     serving: Mapping[str, Answer]
@@ -58,6 +67,8 @@ class ServingCounts:
     unseen: frozenset[str] = frozenset()
     starting: Mapping[str, frozenset[str]] = field(default_factory=dict)
     unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
+    doubted: frozenset[str] = frozenset()
+    not_up: frozenset[str] = frozenset()
 
     def available(self, pool: str | None) -> int:
         """Count the VMs of a pool, or of the fleet, that certainly serve."""
@@ -73,7 +84,9 @@ class ServingCounts:
         serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)
-            if self.starting and pool is None and answer is Answer.UNKNOWN:
+            if member.name in self.doubted:
+                present -= sum(pool in {None, self.pools[name]} for name in self.not_up)
+            elif self.starting and pool is None and answer is Answer.UNKNOWN:
                 present -= self._starting_elsewhere(member.name)
             if member.name not in (unreached := self.unreached.get(pool, ())):
                 present -= len(unreached)
@@ -102,7 +115,14 @@ class ServingCounts:
             self.unseen,
             starting,
             {where: names - {name} for where, names in self.unreached.items()},
+            self.doubted,
+            self.not_up - {name},
         )
+
+    def not_awaiting(self, lasting: set[str]) -> ServingCounts:
+        """Return the counts in which no VM waits for those that will stay as they are."""
+        starting = {pool: names - lasting for pool, names in self.starting.items()}
+        return replace(self, starting=starting, not_up=self.not_up - lasting)
 
     def _starting_elsewhere(self, name: str) -> int:
         """Count the starting VMs of other pools, unless this VM is starting, too."""
@@ -137,14 +157,23 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
     every = Counter(key for name in serving for key in empty.counts(name))
     leaving = Counter(key for name in unanswered & serving.keys() for key in empty.counts(name))
     present = {key: number - leaving[key] for key, number in every.items()}
-    counted = (one for one in members if one.name not in unseen and one.name not in unanswered)
+    unsure = [one for one in members if serving[one.name] is Answer.UNKNOWN]
+    counted = [one for one in unsure if one.name not in unseen and one.name not in unanswered]
     starting = _starting(context, counted) if len(context.fleet.pools) > 1 else {}
+    sources = {one.name: context.availability[one.name].source for one in counted}
+    doubted = frozenset(name for name, source in sources.items() if source in _OUTSIDE_THE_VM)
     unreached: dict[str | None, frozenset[str]] = {}
     for name in (context.unreached & serving.keys()) - unanswered:
         for where in (pools[name], None) if serving[name] is Answer.YES else ():
             unreached[where] = unreached.get(where, frozenset()) | {name}
     return replace(
-        empty, present=present, with_unanswered=every, starting=starting, unreached=unreached
+        empty,
+        present=present,
+        with_unanswered=every,
+        starting=starting,
+        unreached=unreached,
+        doubted=doubted,
+        not_up=frozenset(sources) - doubted,
     )
 
 
@@ -161,8 +190,7 @@ def _is_unseen(context: PlanningContext, member: Member) -> bool:
 def _starting(context: PlanningContext, members: Iterable[Member]) -> dict[str, frozenset[str]]:
     found: dict[str, list[str]] = {}
     for one in members:
-        may_serve = context.serving[one.name] is Answer.UNKNOWN
-        if may_serve and classify(one.instance, context.now) is Phase.RUNNING:
+        if classify(one.instance, context.now) is Phase.RUNNING:
             found.setdefault(context.pools[one.name].name, []).append(one.name)
     return {pool: frozenset(names) for pool, names in found.items()}
 

@@ -39,11 +39,10 @@ def least(ledger: Ledger, proposal: Proposal, pool: str | None, answer: Answer) 
     allowed = may_be_missing(ledger, proposal, pool)
     if not needs_substitute(ledger.context, proposal.reason, proposal.action):
         return max(1, wanted - allowed)
-    not_awaited = _not_awaited(ledger, proposal.member, pool, answer)
     early = 0 if proposal.reason in _SUCCESSOR_FIRST else proposal.early
     # The last one that serves goes first only if the spec allows that all are missing.
     last = 0 if allowed >= _as_in_spec(ledger, pool) else min(1, wanted)
-    return max(last, wanted - max(allowed, not_awaited + early))
+    return max(last, wanted - max(allowed, _excused(ledger, proposal.member, early, pool, answer)))
 
 
 def may_be_missing(ledger: Ledger, proposal: Proposal, pool: str | None) -> int:
@@ -68,25 +67,31 @@ def _as_in_spec(ledger: Ledger, pool: str | None) -> int:
     return sum(each.wanted.desired for each in pools if pool in {None, each.name})
 
 
-def _not_awaited(ledger: Ledger, member: Member, pool: str | None, answer: Answer) -> int:
-    """Count the wanted VMs that are missing for good. Otherwise one of them would stop every replacement."""
-    found = ledger.lasting[pool, Answer.NO]
+def _excused(ledger: Ledger, member: Member, early: int, pool: str | None, answer: Answer) -> int:
+    """Count the wanted VMs that go early or are missing for good. Otherwise one of them would stop every replacement."""
+    found = early + ledger.lasting[pool, Answer.NO]
     if answer is Answer.YES:
         found += ledger.lasting[pool, Answer.UNKNOWN]
     own = ledger.context.pools[member.name]
     # Without a substitute, the VM may be the surplus that stands in for the VMs of the other pools.
-    if pool is None and has_substitutes(ledger.context, own):
-        found += ledger.uncreated.total() - ledger.uncreated[own.name]
-    return found
+    lacking = ledger.uncreated.total() - ledger.uncreated[own.name]
+    if pool is not None or not lacking or not has_substitutes(ledger.context, own):
+        return found
+
+    def of_own_pool(pool: str | None, answer: Answer) -> int:
+        return 0 if pool is None else _unexcused(ledger, member, early, pool, answer)
+
+    # What other pools lack counts against ``maxUnavailable``, so it is excused only for a VM that uses none of that.
+    return found if ledger.counts.shortage(member, of_own_pool) else found + lacking
+
+
+def _unexcused(ledger: Ledger, member: Member, early: int, pool: str | None, answer: Answer) -> int:
+    return ledger.wanted[pool] - _excused(ledger, member, early, pool, answer)
 
 
 def is_missed(ledger: Ledger, member: Member) -> bool:
     """Whether fewer VMs than wanted serve without a VM, apart from those that are missing for good."""
-
-    def wanted(pool: str | None, answer: Answer) -> int:
-        return ledger.wanted[pool] - _not_awaited(ledger, member, pool, answer)
-
-    return ledger.counts.shortage(member, wanted) is not None
+    return ledger.counts.shortage(member, partial(_unexcused, ledger, member, 0)) is not None
 
 
 def is_last(ledger: Ledger, member: Member) -> bool:

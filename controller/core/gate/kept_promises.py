@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import reduce
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of
@@ -18,9 +19,10 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.topology import for_scale_in
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.promises import Counts, Survival
@@ -154,9 +156,17 @@ def moves(
 
     There are none while other VMs change, and at most as many as the surge.
     """
-    by_phase, rule = context.by_phase, for_scale_in_of(context, active)
+    # A VM that has a substitute only for a restart keeps its place.
+    by_phase, returning = (
+        context.by_phase,
+        context.decisions.replacing.keys() - being_replaced(context),
+    )
+    rule = for_scale_in_of(
+        context, (*active, *(vm for vm in by_phase.active if vm.name in returning))
+    )
     survival = rule.promises.survival(shrinking.name) if rule else None
-    is_changing = by_phase.creating or by_phase.deleting or context.decisions.replacing
+    is_replacing = context.decisions.replacing and not awaits_move(context, active, shrinking)
+    is_changing = by_phase.creating or by_phase.deleting or is_replacing
     if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
         return
     for pool in sorted(rule.promises.pools(survival), key=lambda pool: pool is not shrinking):
@@ -166,10 +176,28 @@ def moves(
             yield pool, min(rule.lacking(survival), surge), room
 
 
-def without_successor(context: PlanningContext, member: Member) -> Blocked | None:
-    """Return why a surplus VM must not take the place of this one: its own domain needs it, or VMs are to be moved first."""
-    if rule := for_scale_in_of(context, context.by_phase.active):
-        survival = rule.promises.survival(context.pools[member.name].name)
-        if survival and rule.without(member).lacking(survival):
-            return Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {survival.name}")
-    return None
+def being_replaced(context: PlanningContext) -> set[str]:
+    """Return the VMs that the scale set has marked for a replacement."""
+    return {
+        name
+        for name, record in context.disruption_records.items()
+        if record.action is Action.REPLACE and not record.waits
+    }
+
+
+def needing_moves(context: PlanningContext, pool: Pool, *, without: Collection[str]) -> str | None:
+    """Return the promise for a pool that only moves can keep once some VMs are gone; None if there is none."""
+    active = context.by_phase.active
+    rule = for_scale_in_of(context, active)
+    survival = rule.promises.survival(pool.name) if rule else None
+    if not (rule and survival):
+        return None
+    after = reduce(KeptPromises.without, (vm for vm in active if vm.name in without), rule)
+    return survival.name if after.lacking(survival) else None
+
+
+def awaits_move(context: PlanningContext, active: Sequence[Member], pool: Pool) -> bool:
+    """Whether a marked VM waits for a successor that only a move can create, because its pool has enough VMs without it."""
+    awaited = context.decisions.awaited
+    is_awaited = awaited is not None and bool(awaited.origins_of(pool.name))
+    return is_awaited and len(context.members_of(pool, active)) >= pool.count

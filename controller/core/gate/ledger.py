@@ -118,9 +118,7 @@ class Ledger:
         """Whether other work has to wait for this one: it takes a voter, or a VM that served before its drain."""
         name = proposal.member.name
         record = self.context.disruption_records.get(name)
-        # The drain before an eviction is not refused, but it occupies its zone like any other.
-        is_work = proposal.kind & WORK or proposal.reason is Reason.EVICTION_NOTICE
-        if not (record and is_work) or is_overdue(self.context, record):
+        if not (record and proposal.kind & WORK) or is_overdue(self.context, record):
             return False
         # A drain may make the probe fail.
         has_served = self.counts.serving.get(name) is not Answer.NO or (
@@ -166,23 +164,23 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
         *(keeper for rule in context.scale_in_rules if (keeper := rule(context))),
     )
     # Without its substitutes, a fleet is what it was before.
-    promises = None if only_substitutes else for_scale_in_of(context, counted)
+    is_as_before = only_substitutes and substitutes.are_all_surplus(context, counted)
+    promises = None if is_as_before else for_scale_in_of(context, counted)
     ledger = open_ledger(context, (*counted, *replaced))
-    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _out_for_now(context))
+    # The floor keeps an interrupted VM as if it served. Otherwise the scale-in could delete any VM that a restart, with its lower
+    # floor, has taken out, or would take over its drain only to undo it.
+    interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
+    counts = replace(ledger.counts, unseen=ledger.counts.unseen | interrupted)
     return replace(ledger, counts=counts, keepers=keepers, promises=promises)
 
 
-def _out_for_now(context: PlanningContext) -> set[str]:
-    """Return the VMs that only the drain or the restart of other work keeps from serving.
-
-    They do not count, but the floor keeps them. Otherwise a restart, which has a lower floor, would let the scale-in take any VM, and
-    a drain would be undone as soon as it is the scale-in's own.
-    """
-    return {
-        name
-        for name, record in context.disruption_records.items()
-        if (record.has_no_traffic or record.acted_at) and name not in context.unreached
-        # A person's drain lasts, but the VM has its traffic until that has begun.
-        if record.is_provisional or not (record.is_by_person or record.stays_drained)
-        if context.serving.get(name) is Answer.NO and context.health[name] is not Answer.NO
-    }
+def _is_interrupted(context: PlanningContext, name: str) -> bool:
+    """Whether a marked VM is out of service only for the time of a drain or a restart."""
+    record = context.disruption_records[name]
+    was_taken_out = record.has_no_traffic or record.acted_at is not None
+    if not was_taken_out or context.serving.get(name) is not Answer.NO:
+        return False
+    # A drain that a person has asked for has no end, but the VM has its traffic until the first request.
+    stays_out = (record.is_by_person or record.stays_drained) and not record.is_provisional
+    would_serve = context.health[name] is not Answer.NO and name not in context.unreached
+    return would_serve and not stays_out

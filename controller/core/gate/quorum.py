@@ -19,6 +19,7 @@ from controller.core.protection import admitted
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
+    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -43,13 +44,15 @@ class VotingGroup:
     left: int
     changing: str
     drained: Mapping[str, Answer]
+    joins_by: datetime | None = None
+    """When a new voter, if that is the one which is changing, has had its time to be admitted."""
 
     def other_change(self) -> Blocked | None:
         """Return that a voter is being created or deleted."""
         words = (
             f"{self.changing} is being created or deleted, and only one voter may change at a time"
         )
-        return Blocked(Prevented.QUORUM, words) if self.changing else None
+        return Blocked(Prevented.QUORUM, words, until=self.joins_by) if self.changing else None
 
     def shortage(self, member: Member, *, stays: bool) -> Blocked | None:
         """Return that the other healthy voters are no majority. If the VM ``stays``, it is still a member of the group."""
@@ -87,11 +90,12 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
     if not context.fleet.count:
         # The last voters cannot be a majority of those that the database knows, and the spec wants none.
         return replace(group, serving=dict.fromkeys(context.serving, Answer.NO))
-    joining = (one.name for one in voters if admitted.is_joining(context, one))
+    joining = (one for one in voters if admitted.is_joining(context, one))
+    if new := None if changing else next(joining, None):
+        group = replace(group, changing=new.name, joins_by=admitted.joins_by(context, new))
     return replace(
         group,
         serving={**context.serving, **dict.fromkeys(_may_still_vote(context), Answer.UNKNOWN)},
-        changing=group.changing or next(joining, ""),
     )
 
 

@@ -18,7 +18,8 @@ from controller.core.disruption.budget import budget_of
 from controller.core.disruption.work import is_overdue, successors
 from controller.core.gate import floor
 from controller.core.gate.proposal import WORK, Kind
-from controller.core.model.availability import Answer
+from controller.core.lifecycle import adoption
+from controller.core.model.availability import Answer, is_off
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
@@ -79,10 +80,25 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     is_replaced = successor is not None and (
         serving[successor] is Answer.YES or context.health[name] is Answer.NO
     )
-    if is_replaced or ledger.sizes[pool] <= ledger.wanted[pool]:
+    # Without the adopted VM, the surplus would look like that of a scale-in which needs no approval.
+    is_cause = adoption.surplus(context) and adoption.is_added(context, proposal.member)
+    if (is_replaced and not is_cause) or ledger.sizes[pool] <= ledger.wanted[pool]:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)
+
+
+def _left_to_its_work(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A scale-in that waits for approval takes no VM that other work has drained: that work would stop, and leave it drained."""
+    context, member = ledger.context, proposal.member
+    record = context.disruption_records.get(member.name)
+    if not (record and record.has_no_traffic and is_scale_in_unapproved(context)):
+        return None
+    is_on_purpose = record.is_by_person or record.stays_drained or record.reason is Reason.SCALE_IN
+    has_not_survived = record.acted_at and context.health[member.name] is not Answer.YES
+    if is_on_purpose or has_not_survived or is_off(member.instance, context.now):
+        return None
+    return Blocked(Prevented.IN_PROGRESS, "the scale-in chooses when it has its traffic again")
 
 
 def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:
@@ -285,6 +301,7 @@ RULES = (
     Rule(_floor, Kind.SCALE_IN | WORK),
     Rule(floor.stands_in, Kind.POOL_REMOVAL),
     Rule(_kept_by_feature, Kind.SCALE_IN),
+    Rule(_left_to_its_work, Kind.SCALE_IN),
     Rule(_one_voter, _SHRINKING),
     Rule(_majority, _SHRINKING | WORK),
     Rule(_promises, _SHRINKING),

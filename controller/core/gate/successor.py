@@ -10,10 +10,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import promised_places
 from controller.core.disruption.budget import budget_of
 from controller.core.model import unavailable_offerings
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Reason
+from controller.core.placement.offerings import ONE_VM_TRIES
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
 from controller.core.scaling import claims, early_deletion
@@ -50,7 +52,7 @@ def obstacle_to_marking(context: PlanningContext, candidate: Candidate) -> Block
         return None
     # VMs of one kind get the same answer.
     vm, reason = member.instance, candidate.reason
-    place = (context.topology.domain_of(member), bound_zone(fleet, vm))
+    place = (context.topology.domain_of(member), _home(context, member, reason))
     kind = (_refusal, pool.name, member.fingerprint, vm.size, vm.priority, place, reason)
     refusal = context.cached(kind, lambda facts: _refusal(facts, member, reason, ()))
     return refusal and replace(_explained(context, member, refusal), instance=member.name)
@@ -82,23 +84,34 @@ def _refusal(
         return None
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]
-    trial = Trial(_after_removal(context, member, gone), staying)
+    # A successor may be only where it keeps the promises, also if the VM is deleted first.
+    replacing = {**dict.fromkeys((member.name, *leaving), reason), **context.decisions.replacing}
+    decisions = promised_places.with_replacing(context, context.decisions, replacing)
+    trial = Trial(replace(_after_removal(context, member, gone), decisions=decisions), staying)
     target = _target(context, pool, reason)
     # Missing VMs have the first claim on what the removal frees.
     for other in context.fleet.pools:
         version = target if other is pool else _target(context, other)
         trial.create(other, version, lacking[other.name])
-    zone = bound_zone(context.fleet, member.instance)
-    return next(iter(trial.create(pool, target, 1, zone)), None)
+    return next(iter(trial.create(pool, target, 1, _home(context, member, reason))), None)
+
+
+def _home(context: PlanningContext, member: Member, reason: Reason) -> str | None:
+    """Return the domain that a slot waits for: that of its disks, or that of a VM which it gives up voluntarily."""
+    domain = context.topology.domain_of(member)
+    returns = context.fleet.identity and domain in context.topology.eligible
+    is_tied = returns and promised_places.is_bound(context, member, reason)
+    return domain if is_tied else bound_zone(context.fleet, member.instance)
 
 
 def _explained(context: PlanningContext, member: Member, refusal: Blocked) -> Blocked:
+    detail = refusal.detail.replace(ONE_VM_TRIES, "no VM that works is given up to try that again")
     slot = slot_of(context.fleet.ref, member.instance) if context.fleet.identity else None
     if slot is None:
-        return replace(refusal, detail=f"no VM could be created in its place: {refusal.detail}")
+        return replace(refusal, detail=f"no VM could be created in its place: {detail}")
     zone = bound_zone(context.fleet, member.instance)
     disks = f"its disks are in zone {zone}, and " if zone else ""
-    return replace(refusal, detail=f"slot {slot.key} could get no new VM: {disks}{refusal.detail}")
+    return replace(refusal, detail=f"slot {slot.key} could get no new VM: {disks}{detail}")
 
 
 def _target(context: PlanningContext, pool: Pool, reason: Reason | None = None) -> Pool:

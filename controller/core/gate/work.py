@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption import marking, promised_places
+from controller.core.disruption import drain, marking, promised_places
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
@@ -21,7 +21,7 @@ from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
 from controller.core.rollout import advance, members, steps
 from controller.core.rollout.failures import grace_period
-from controller.core.scaling import early_deletion, scaling
+from controller.core.scaling import early_deletion, scaling, substitutes
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -58,22 +58,20 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     uncreated = Counter[str]() if draft.giving_way else wanted - sizes
     lasting = {
         member.name
-        for member in draft.remaining
-        if context.serving[member.name] is not Answer.YES
-        and _is_lasting(context, member, uncreated)
+        for member in _wanted_but_missing(context, draft)
+        if _is_lasting(context, member, uncreated)
     }
-    starting = {pool: names - lasting for pool, names in ledger.counts.starting.items()}
     return replace(
         ledger,
         context=context,
-        counts=replace(ledger.counts, starting=starting),
+        counts=ledger.counts.not_awaiting(lasting),
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
         lasting=_count(context, lasting),
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
-        try_place=partial(promised_places.obstacle, context),
+        try_place=partial(promised_places.obstacle_to_deletion, context),
         try_borrowing=partial(promised_places.borrowed_place, context),
         try_round=partial(rounds.obstacle, context),
         try_successor=lambda name, leaving: successor.obstacle(
@@ -101,12 +99,16 @@ def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]
 
 
 def _out_of_service(context: PlanningContext) -> Iterator[Member]:
-    """Yield the VMs that served until their request was sent, and those whose drain a person's request takes over now."""
+    """Yield the VMs that served until their request was sent, and those whose drain is not refused.
+
+    That is the drain before an eviction, and one that a person's request takes over now.
+    """
     selection = marking.select(context)
     for work in selection.active:
         was_serving = work.candidate.reason not in REPAIRS
         interrupts = work.record.action not in {Action.UPDATE, Action.START}
-        if work.record.acted_at and was_serving and interrupts:
+        is_evicted = work.candidate.is_imminent and drain.is_needed(context, work.member)
+        if is_evicted or (work.record.acted_at and was_serving and interrupts):
             yield work.member
     for candidate in selection.new:
         record = context.disruption_records.get(candidate.member.name)
@@ -130,14 +132,17 @@ def _count(context: PlanningContext, names: Collection[str]) -> Counter[tuple[st
     )
 
 
+def _wanted_but_missing(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    """Return the VMs that may not serve. A substitute is not one of the wanted VMs, so the floor is no lower without it."""
+    missing = [vm for vm in draft.remaining if context.serving[vm.name] is not Answer.YES]
+    counted = [vm for vm in draft.remaining if vm.name not in context.lost] if missing else []
+    additional = {*context.decisions.replacing, *substitutes.find_doubles(context, counted)}
+    return [vm for vm in missing if vm.name not in additional]
+
+
 def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:
     """Whether nothing will bring back a VM that is not available, so that no other work waits for it."""
     candidate = find_candidates(context).get(member.name)
-    # A substitute is not one of the wanted VMs, so the floor is no lower without it, even if a person has stopped it.
-    if not context.decisions.replacing.keys().isdisjoint(
-        {member.name, member.instance.tags.get(REPLACES)}
-    ):
-        return False
     has_record = member.name in context.disruption_records
     if not has_record and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
@@ -159,9 +164,7 @@ def _stays_down(context: PlanningContext, member: Member, candidate: Candidate |
     if disruption_blockers.is_off_on_purpose(context, member):
         return True
     is_outage = limits.is_meltdown(context.fleet, context.by_phase)
-    # A VM that counts for a promise must not also count as missing.
-    is_promised = candidate and promised_places.kept_in_doubt(context, member, candidate.reason)
-    if is_outage or is_promised or _is_unproven(context, member, candidate):
+    if is_outage or _is_unproven(context, member, candidate):
         return False
     return not (_may_recover(context, member) or depends_on_unknown_power(member.instance))
 

@@ -6,7 +6,6 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.cost.record import parse_record
-from controller.core.guard.disruption import read_records
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, serves
 from controller.core.model.reasons import Prevented, Reason
@@ -24,9 +23,8 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
         return fleet.count
     recorded = parse_record(tag_values.read(observed, COST)).elements()
     allowed = Counter(one.pool for one in recorded)
-    scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
-    surplus = {one.instance for step in scale_ins for one in step.victims}
-    others = (one for one in observed.owned if one.name not in surplus)
+    victims = set(plan.victims)
+    others = (one for one in observed.owned if one.name not in victims)
     serving = Counter(one.pool or "" for one in others if _serves(one, observed))
     # A pool that has become smaller keeps its VMs until another one may grow.
     most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
@@ -37,28 +35,29 @@ def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[st
     """Return the VMs that a scale-in takes from a pool without too many, although no other VM has their place."""
     if not _is_limited(plan):
         return []
-    victims = {
-        victim.instance
-        for step in plan.deletes
-        if step.reason is Reason.SCALE_IN
-        for victim in step.victims
-    }
+    taken = given_up_places(fleet, observed, plan)
+    return [vm.name for vm in taken if not _may_be_surplus(fleet, observed, vm)]
+
+
+def given_up_places(fleet: Fleet, observed: Observed, plan: Plan) -> list[Member]:
+    """Return the victims of a scale-in that only a lower count explains.
+
+    Of two VMs in one place, one goes without any edit. So does one that the spec names, or whose zone it excludes, in its stead.
+    """
+    steps = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
+    victims = {victim.instance for step in steps for victim in step.victims}
     staying = (vm for vm in observed.owned if vm.name not in victims)
-    taken = {name for vm in staying for name in places_of(vm)}
+    filled = {name for vm in staying for name in _places_of(vm)}
     named = {name.lower() for name in fleet.scale_in.remove}
-    if any(pool.autoscale and pool.autoscale.warm_members for pool in fleet.pools):
-        # A VM that is being drained for a warm pool does not return if the limit has no room for it.
-        victims -= {name for name, text in read_records(observed).items() if text.startswith("i@")}
     return [
-        vm.name
+        vm
         for vm in observed.owned
-        if vm.name in victims and not (places_of(vm) & taken or vm.name.lower() in named)
+        if vm.name in victims and not (_places_of(vm) & filled or vm.name.lower() in named)
         if vm.instance.zone not in fleet.placement.excluded
-        if not _may_be_surplus(fleet, observed, vm)
     ]
 
 
-def places_of(member: Member) -> set[str]:
+def _places_of(member: Member) -> set[str]:
     """Return the names of a VM and of those in whose place it was created."""
     named = map(member.instance.tags.get, (REPLACES, SUBSTITUTE_FOR))
     return {member.name, *filter(None, named)}

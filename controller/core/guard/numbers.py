@@ -54,8 +54,9 @@ def _without_traffic(proposal: Proposal) -> frozenset[str]:
     names = {name for pool in pools for name, is_on in pool.enabled.items() if not is_on}
     names.update(name for name, record in records.items() if _OUT_OF_SERVICE.search(record))
     names.update(companions.unreached if companions else ())
-    own = {name for name, record in records.items() if record[0] == "i" and proposal.fleet.drain}
-    return frozenset(names - own)
+    # With ``!``, the scale-in has only taken over the drain of a person.
+    own = {name for name, record in records.items() if record[0] == "i" and "!" not in record}
+    return frozenset(names - own if proposal.fleet.drain else names)
 
 
 def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
@@ -96,21 +97,18 @@ def _removed_by_edit(fleet: Fleet, observed: Observed, deleted: int, now: dateti
 
 def _removed_pools(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[str]:
     """VMs whose pool is no longer in the spec are deleted only with an approval for them."""
-    known = {pool.name for pool in fleet.pools}
-    removed = {one.name for one in observed.owned if one.pool and one.pool not in known}
     approval = plan.approval
     if approval is not None and approval.removes_pool and approval.given:
         return
-    deleted = set(plan.victims)
-    staying = (vm for vm in observed.owned if vm.name not in deleted)
-    taken = {name for vm in staying for name in guard_cost.places_of(vm)}
-    # Of two VMs in one place, one goes without any edit, also in the pass that renames its pool.
-    doubles = {vm.name for vm in observed.owned if guard_cost.places_of(vm) & taken}
-    for step in plan.deletes:
-        victims = {one.instance for one in step.victims}
-        names = sorted(removed & (victims - doubles if step.reason is Reason.SCALE_IN else victims))
-        if names and step.reason in _OF_EDITS:
-            yield f"{names[0]} would be deleted without approval, although an edit removed its pool"
+    steps = (step for step in plan.deletes if step.reason is Reason.POOL_REMOVED)
+    names = {victim.instance for step in steps for victim in step.victims}
+    # A victim does not get the tag of a renamed pool any more.
+    names.update(vm.name for vm in guard_cost.given_up_places(fleet, observed, plan))
+    known = {pool.name for pool in fleet.pools}
+    for vm in observed.owned:
+        if vm.name in names and vm.pool and vm.pool not in known:
+            yield f"{vm.name} would be deleted without approval, although an edit removed its pool"
+            return
 
 
 def _availability(
@@ -238,7 +236,7 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
     is_above = bool(plan.creates) and after > fleet.count + max(0, surge) + lost
-    if is_above and not promises.is_move(fleet, observed.owned, plan, fleet.pools[0]):
+    if is_above and not promises.is_move(fleet, observed, plan, fleet.pools[0]):
         yield f"the fleet would have {after} VMs; the spec wants {fleet.count}"
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
@@ -262,7 +260,7 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
         )
         after = staying + created[pool.name]
         is_above = created[pool.name] > 0 and after > pool.count + surge[pool.name]
-        if is_above and not promises.is_move(fleet, observed.owned, plan, pool):
+        if is_above and not promises.is_move(fleet, observed, plan, pool):
             yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.count}"
     unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
     for name in unknown:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Sequence
 
     from controller.core.guard.proposal import Proposal
-    from controller.core.model.observed import Member
+    from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
 
@@ -38,12 +38,16 @@ def check(proposal: Proposal) -> Iterator[str]:
     if not is_calm or VACATED in observed.scale_set.tags:
         return
     if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
-        records = disruption.read_records(observed).items()
-        marked = {name for name, text in records if text[0].islower() and text[1:2] != "/"}
-        yield from _replacements(fleet, vms, plan, marked)
+        yield from _replacements(fleet, vms, plan, _marked(observed))
         # A cost limit goes before the promises, and a VM that is being replaced keeps none.
         if not (observed.costs or disruption.allowed_surplus(fleet, observed).total()):
             yield from _scale_in(fleet, vms, plan)
+
+
+def _marked(observed: Observed) -> set[str]:
+    """Return the VMs whose replacement has begun."""
+    records = disruption.read_records(observed).items()
+    return {name for name, text in records if text[0].islower() and text[1:2] != "/"}
 
 
 def _replacements(
@@ -102,9 +106,9 @@ def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
             yield f"after the scale-in, the loss of one zone would leave {left} VMs; {needed} are needed"
 
 
-def is_move(fleet: Fleet, vms: Sequence[Member], plan: Plan, pool: Pool) -> bool:
+def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     """Whether a pool gets VMs only in domains that have too few for the promise of its count, so that it may exceed the count."""
-    group = None if fleet.quorum else pool
+    group, vms = None if fleet.quorum else pool, observed.owned
     needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
     sharing = fleet.pools if fleet.quorum else [pool]
     wanted = sum(min(len(_of_pool(vms, other)), other.count) for other in sharing)
@@ -112,7 +116,8 @@ def is_move(fleet: Fleet, vms: Sequence[Member], plan: Plan, pool: Pool) -> bool
         return False
     # The VMs of other pools in a domain may be those that leave.
     kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name.lower() not in named)
-    present = _spread(fleet, kept)
+    marked = _marked(observed)
+    present = _spread(fleet, (vm for vm in kept if vm.name not in marked))
     new = Counter(
         step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name
     )

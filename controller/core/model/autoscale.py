@@ -12,13 +12,17 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Override:
-    """A count that a person has set until a given time. ``is_minimum``: metrics and schedules may ask for more."""
+    """A count that a person has set until a given time. ``is_minimum``: metrics and schedules may ask for more.
+
+    ``earlier`` is the count that the pool had without it; None if that is unknown.
+    """
 
     replicas: int
     until: datetime
     owner: str = ""
     reason: str = ""
     is_minimum: bool = False
+    earlier: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -364,4 +364,7 @@ def _was_not_allocated(instance: Instance) -> bool:
 
 
 def _was_started(instance: Instance) -> bool:
+    """Whether its error says so, or an extension was installed, which only the agent in a running VM can do."""
+    if any(extension.state is _SUCCEEDED for extension in instance.extensions or ()):
+        return True
     return instance.failure is not None and vm_was_started(instance.failure.code)

@@ -58,7 +58,8 @@ class Member:
     ``owned`` is False for VMs that Evenkeel does not manage and never changes. ``listed`` is False if the VM was
     found only by reading it by name, because the list did not contain it yet. ``fingerprint`` identifies the
     template of the VM; None is unknown and counts as up to date. ``set_up``: it has had all extensions of its template.
-    ``template`` is the one with its fingerprint, if that is among the stored ones.
+    ``is_new``: it is young, and the scale set records that it has not. ``template`` is the one with its fingerprint, if that is
+    among the stored ones.
     """
 
     instance: Instance
@@ -70,6 +71,7 @@ class Member:
     listed: bool = True
     set_up: bool = False
     template: Template | None = field(default=None, repr=False, compare=False)
+    is_new: bool = False
     name: str = field(init=False, repr=False, compare=False)
     """The name of the VM, which is also its instance ID. It is no property, because a plan reads it a hundred times."""
     is_normal: bool = field(init=False, repr=False, compare=False)
@@ -237,9 +239,11 @@ class Memory:
             set since).
         owned_by_deleted: ARM ids in lower case of NICs and disks that Azure deletes together with a VM, as read immediately
             before this process deleted the VM, with the name of that VM.
+        deleted_created_at: When each of these VMs was created, because a later one can have its name.
         failed_deletes: VMs whose deletion failed after Azure had accepted it.
         not_serving_since: The phase of each VM that does not run or fails a probe, and when it was first observed in it.
         unconfirmed_since: Since when each other VM has been starting or unknown.
+        seen_starting: Those of them that Azure was starting meanwhile.
         health_reports: The health of VMs for which the list shows none, and when it was read by name.
         is_first_pass: Whether the latest observation is the first of this process; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
@@ -285,6 +289,7 @@ class Memory:
     answered_reservation: datetime | None = None
     not_serving_since: tuple[tuple[str, Phase, datetime], ...] = ()
     unconfirmed_since: tuple[tuple[str, datetime], ...] = ()
+    seen_starting: frozenset[str] = field(default=frozenset(), kw_only=True)
     health_reports: tuple[tuple[str, Health, datetime], ...] = ()
     is_first_pass: bool | None = None
     outages: tuple[tuple[str, datetime], ...] = ()
@@ -309,6 +314,7 @@ class Memory:
     exact_times: tuple[tuple[str, datetime], ...] = ()
     pause: str = ""
     set_up: frozenset[tuple[str, datetime | None]] = field(default=frozenset(), compare=False)
+    deleted_created_at: tuple[tuple[str, datetime], ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)

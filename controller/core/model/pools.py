@@ -172,6 +172,7 @@ class _Assignment:
         self.fill(free, lambda _pool, _member: True)
         for member in free:
             self.add_anyway(member)
+        self.fill(members, self.has_peers)
         self.fill(members, self.may_continue)
         self.fill(members, self.may_replace)
 
@@ -183,6 +184,10 @@ class _Assignment:
             self.fill([member], self.may_replace)
         if pool and member.name not in self.pools:
             self._assign(member, [pool])
+
+    def has_peers(self, pool: Pool, member: Member) -> bool:
+        """Whether a pool has VMs like this one, as after a renaming whose tagging was interrupted."""
+        return member.fingerprint in self._templates[pool.name] and _has_size(pool, member)
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""

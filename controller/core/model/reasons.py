@@ -64,7 +64,7 @@ class Reason(StrEnum):
     ZONE_LOSS = "ZoneLoss"
     """A VM of a failed zone needs a substitute."""
     SUBSTITUTE_KEPT = "SubstituteKept"
-    """A substitute stays after the outage, because its pool has room for it."""
+    """A VM that was created for another one stays beside it, because its pool has room for it."""
     DRAIN_ENDED = "DrainEnded"
     """The drain is no longer needed and is undone."""
     SLOT_EMPTY = "SlotEmpty"
@@ -232,7 +232,7 @@ class Prevented(StrEnum):
     NO_CONSENT = "NoConsent"
     """The old set of a migration lacks the tag that names this fleet."""
     OLD_SET = "OldSet"
-    """The old set is missing or unreadable, Azure scales or repairs it, or a VM cannot be deallocated."""
+    """The old set is missing or unreadable, Azure scales or repairs it, or a VM cannot be deallocated or does not come back."""
     NOT_ADMITTED = "NotAdmitted"
     """A new voter is not admitted yet, and only one joins at a time."""
     BUSY = "Busy"
@@ -249,12 +249,17 @@ class Prevented(StrEnum):
     """An edit would separate VMs from their data."""
 
 
+SELF_ENDING = frozenset({Prevented.OPEN_SERIAL, Prevented.BUSY})
+"""Obstacles that end without a person and without other work on the fleet."""
+
+
 @dataclass(frozen=True, slots=True)
 class Blocked:
     """A wanted change that is blocked.
 
     ``until`` is when it may be tried again; None if that is unknown. ``optional``: no other change waits for it,
-    because the VM does not run and is replaced, or a rollout skips it.
+    because the VM does not run and is replaced, or a rollout skips it. ``stalls``: it is a wait for another fleet that may never
+    end, and that fleet does not report it. ``passes``: it is a wait for other fleets that go on without a person.
     """
 
     reason: Prevented
@@ -262,3 +267,5 @@ class Blocked:
     instance: str | None = None
     until: datetime | None = None
     optional: bool = False
+    stalls: bool = False
+    passes: bool = False

@@ -52,3 +52,9 @@ def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> 
         is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
         return is_old and not has_failed_extension(instance)
     return serial < known.below and serial not in known.pending
+
+
+def is_being_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:
+    """Whether the tag says that a VM lacks extensions, and it is too young to have been in use without them."""
+    is_young = instance.created_at is not None and now - instance.created_at <= MAX_SETUP_TIME
+    return known is not None and is_young and not is_set_up(instance, known, now)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.observed import Member, Observed, Serials
 from controller.core.model.serials import serial_of
-from controller.core.model.set_up import is_set_up, parse_set_up
+from controller.core.model.set_up import is_being_set_up, is_set_up, parse_set_up
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -126,8 +126,14 @@ def _members(ref: ScaleSetRef, snapshot: ScaleSetSnapshot) -> tuple[Member, ...]
     set_tags = tags.lower_case(snapshot.scale_set.tags) if snapshot.scale_set else {}
     known = parse_set_up(set_tags.get(tags.SET_UP))
     now, owner = snapshot.observed_at, tags.owner_mark(ref)
-    members = [
+    members = (
         _member(owner, found, owned=None, set_up=is_set_up(found, known, now))
         for found in snapshot.instances
-    ]
-    return tuple(sorted(members, key=attrgetter("name")))
+    )
+    judged = (
+        replace(vm, is_new=True)
+        if not vm.set_up and is_being_set_up(vm.instance, known, now)
+        else vm
+        for vm in members
+    )
+    return tuple(sorted(judged, key=attrgetter("name")))

@@ -484,7 +484,10 @@ class Plan:
     @property
     def continues_at(self) -> tuple[datetime, ...]:
         """The times that rollouts, drains and repairs wait for."""
-        ends = {one.waits.until for one in self.disruptions if one.waits and one.is_outstanding}
+        # Work that could wait still holds up the rollout that is to change the same VM.
+        rolling = set(self.rolling)
+        needed = (one for one in self.disruptions if one.is_outstanding or one.instance in rolling)
+        ends = {one.waits.until for one in needed if one.waits}
         rollouts = (one.until for one in self.rollouts)
         return tuple(sorted(filter(None, {*ends, *self.grace_ends, *rollouts})))
 

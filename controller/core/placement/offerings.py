@@ -302,13 +302,13 @@ def most_quota(pool: Pool, catalog: Catalog) -> Counter[str]:
     return needed
 
 
+ONE_VM_TRIES = "one VM is created as a test, and others follow when it runs"
+
+
 def half_open_block(choice: SizeChoice, one: UnavailableOffering) -> Blocked:
     """Return why a VM waits: one creation tries a refused size first."""
     where = unavailable_offerings.describe(one.zone)
-    detail = (
-        f"Azure refused {choice.name}{where} ({one.code}); one VM is created as a test, and others "
-        "follow when it runs"
-    )
+    detail = f"Azure refused {choice.name}{where} ({one.code}); {ONE_VM_TRIES}"
     return Blocked(
         Prevented.PROBING, detail, until=one.until + unavailable_offerings.HALF_OPEN_TIME
     )

@@ -10,6 +10,8 @@ from controller.core.gate.promises import moved
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.placement import placement
 from controller.core.placement.placement import PlacementResult
+from controller.spec.values import WhenUnsatisfiable
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -102,7 +104,10 @@ def _one_by_one(
         # A missing VM may have been placed where it serves as a successor, so that this one is the missing one.
         room = dict.fromkeys(closed if origins else (), 0)
         why = "a successor there would weaken a promise of the spec"
-        result = placement.place(within(request, room, why), 1, budget)
+        # A successor adds no VM, so the promises judge it. ``Block`` could forbid the only domain that they allow.
+        relaxed = replace(request.placement, when_unsatisfiable=WhenUnsatisfiable.RELAX)
+        judged = replace(request, placement=relaxed) if origins else request
+        result = placement.place(within(judged, room, why), 1, budget)
         if not result.choices:
             blocked = _explained(request, awaited, closed, result.blocked[0])
             return PlacementResult(tuple(choices), (blocked,) * (units - len(choices)))
@@ -121,7 +126,8 @@ def _explained(
     if not (origins and closed) or found.reason not in {Prevented.DOMAIN_CAP, Prevented.SPREAD}:
         return found
     promise = awaited.promises.broken_by_move(awaited.counts, pool, origins[0], closed[0])
-    cause = request.offers.refusal_in(request.zone_of(origins[0]))
+    priority = Priority.SPOT if request.pool.spot else Priority.REGULAR
+    cause = request.offers.first_refusal(request.zone_of(origins[0]), priority)
     return refusal(request.topology, origins[0], promise or "", cause)
 
 

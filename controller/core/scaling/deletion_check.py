@@ -13,8 +13,10 @@ from controller.core.model import serials
 from controller.core.model.availability import (
     FAILED_OR_EVICTED,
     NOT_SERVING,
+    Answer,
     Phase,
     classify,
+    serves,
 )
 from controller.core.model.disruptions import Stage
 from controller.core.model.interventions import with_interventions
@@ -148,7 +150,7 @@ def members_to_count(
 ) -> tuple[str, ...]:
     """Return the names of the VMs to read again before ``victims`` are deleted; none if their count is recent.
 
-    These are all other managed VMs: if some were deleted in the meantime, the scale-in would leave too few.
+    These are all other managed VMs: if some were lost in the meantime, the scale-in would leave too few.
     """
     if not is_count_outdated(plan, observed, victims, observed.observed_at, now):
         return ()
@@ -158,6 +160,26 @@ def members_to_count(
         if member.name not in victims
         and classify(member.instance, observed.observed_at) is not Phase.DELETING
     )
+
+
+def how_outdated(
+    observed: Observed, fresh: Observed, names: Sequence[str], victims: Collection[str]
+) -> str:
+    """Describe how the observation of a plan is outdated by a ``fresh`` one of these VMs; empty if it is not."""
+    before, seen = ({vm.name.lower(): vm for vm in found.members} for found in (observed, fresh))
+    for name in names:
+        member = seen.get(name.lower())
+        if member is None:
+            return f"the VM list still shows {name}, which no longer exists; nothing is deleted until it is current"
+        if classify(member.instance, fresh.observed_at) is Phase.DELETING:
+            return f"{name} is already being deleted, which the VM list does not show yet"
+        if name in victims:
+            continue
+        served = serves(before[name.lower()].instance, observed.observed_at) is Answer.YES
+        has_stopped = served and serves(member.instance, fresh.observed_at) is not Answer.YES
+        if has_stopped or not member.owned:
+            return f"{name} no longer counts: it has stopped serving, or lost its tags"
+    return ""
 
 
 def why_cancelled(fleet: Fleet, fresh: Observed, now: datetime) -> str:

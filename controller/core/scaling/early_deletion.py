@@ -55,7 +55,8 @@ def lacks_room(blocked: Sequence[Blocked]) -> bool:
 
 def missing_early(context: PlanningContext, active: Sequence[Member]) -> int:
     """Return how many serving VMs the fleet may lack if there is no room for both old and new ones."""
-    coming = {member.name for member in context.by_phase.creating}
+    # A failed creation gets a successor.
+    coming = {member.name for member in (*context.by_phase.creating, *context.by_phase.failed)}
     present = Counter(context.pools[one.name].name for one in active)
     working = Counter(
         context.pools[one.name].name

@@ -34,12 +34,10 @@ class LastProven:
 
 
 def guards(context: PlanningContext) -> list[LastProven]:
-    """Return the rule of each pool with a rollout in its steps, unless the spec names the VMs to delete."""
-    sources = (
-        context.decisions.sources.get(pool.name) for pool in context.fleet.pools if pool.count
-    )
+    """Return the rule of each pool with a rollout in its steps. VMs that the spec names will not stay."""
+    named = {name.lower() for name in context.fleet.scale_in.remove}
     return [
-        LastProven(one.proven)
-        for one in sources
-        if one and one.proven and not context.fleet.scale_in.remove
+        LastProven(frozenset(name for name in source.proven if name.lower() not in named))
+        for pool in context.fleet.pools
+        if pool.count and (source := context.decisions.sources.get(pool.name)) and source.proven
     ]

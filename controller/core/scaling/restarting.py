@@ -29,19 +29,32 @@ class NotRestarting:
         """Why a VM is kept; None if it may be deleted."""
         context, name = self.context, member.name
         record = context.disruption_records.get(name)
-        if record is None or record.acted_at is None:
-            return None
-        # A drained VM is the cheapest to delete, and one that is changed in place goes on serving.
-        if record.has_no_traffic or record.action is Action.UPDATE:
-            return None
-        until = record.acted_at + progress_deadline(context.fleet)
-        is_restarting = context.now < until and record.is_in_progress(member.instance, context.now)
         is_named = name.lower() in map(str.lower, context.fleet.scale_in.remove)
-        may_stay = context.pools[name].count > 0 and not is_named
-        if not (is_restarting and may_stay) or context.health[name] is Answer.NO:
+        if record is None or is_named or context.pools[name].count == 0:
             return None
-        words = f"the scale-in chooses when its {record.action} has ended"
-        return DeletionBlocker(Prevented.IN_PROGRESS, words, until)
+        # A VM that is changed in place goes on serving.
+        if context.health[name] is Answer.NO or record.action is Action.UPDATE:
+            return None
+        # A drained VM is the cheapest to delete, unless the spread needs it.
+        if record.has_no_traffic and (record.stays_drained or not self._is_scarce(member)):
+            return None
+        until = record.acted_at and record.acted_at + progress_deadline(context.fleet)
+        if until and context.now < until and record.is_in_progress(member.instance, context.now):
+            words = f"the scale-in chooses when its {record.action} has ended"
+            return DeletionBlocker(Prevented.IN_PROGRESS, words, until)
+        is_returning = record.restoring or (record.acted_at and record.drained_at)
+        if is_returning and context.health[name] is Answer.YES:
+            words = "the scale-in chooses when it has its traffic again"
+            return DeletionBlocker(Prevented.IN_PROGRESS, words)
+        return None
+
+    def _is_scarce(self, member: Member) -> bool:
+        """Whether another domain has more VMs of its pool than its own."""
+        context = self.context
+        counts = context.domains(
+            context.members_of(context.pools[member.name], context.by_phase.active)
+        )
+        return counts[context.topology.domain_of(member)] < max(counts.values())
 
     def without(self, member: Member) -> NotRestarting:
         """Return the same rule: it does not depend on other deletions."""

@@ -321,7 +321,8 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
         current.after[pool.name] = change.after
     for change in tuple(current.changes):
         is_kept = any(found.reason is Prevented.PROMISE for found in change.blocked)
-        if is_kept and change.chosen and not change.deleted:
+        is_awaited = kept_promises.awaits_move(current.context, current.active, change.pool)
+        if (is_awaited or (is_kept and change.chosen)) and not change.deleted:
             _move_first(current, change.pool)
     if _keeps_removed_voters(current.context):
         _move_first(current, current.changes[0].pool)
@@ -360,6 +361,10 @@ def _move_first(current: _Round, shrinking: Pool) -> None:
     for pool, units, room in kept_promises.moves(context, current.active, shrinking):
         if context.fleet.quorum and (_victims(changes) or _created(changes)):
             return  # Only one voter changes at a time.
+        # For the cost limits, the new VMs take the places of those that the scale-in deletes afterwards.
+        leaving = context.members_of(pool, current.active)[max(0, pool.count - units) :]
+        staying = (member for member in current.active if member not in leaving)
+        current.budget.costs = new_budget(context, staying).costs
         new = _grow(replace(current, moves=room), pool, units)
         # A domain that has enough VMs is not at a cap of the spec.
         reasons = (found for found in new.blocked if found.reason is not Prevented.DOMAIN_CAP)

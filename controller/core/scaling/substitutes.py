@@ -45,18 +45,29 @@ def guards(context: PlanningContext, active: Sequence[Member]) -> tuple[KeptBesi
     return (KeptBesideSubstitutes(kept),) if kept else ()
 
 
+def are_all_surplus(context: PlanningContext, active: Sequence[Member]) -> bool:
+    """Whether substitutes are the whole surplus of each pool."""
+    return all(
+        len(members := context.members_of(pool, active)) - len(find_doubles(context, members))
+        <= pool.count
+        for pool in context.fleet.pools
+    )
+
+
 def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
     """Return the VMs that share their place with another one, each with the name of the one that stays.
 
     That is the original VM, else its successor, else its substitute. A substitute is preferred to VMs in a zone that the spec
     has given up. A successor is not: only the replacement deletes its VM, within its windows and its budget.
     """
-    by_name = {vm.name: vm for vm in members}
-    sharing: dict[str, list[Member]] = {}
+    # Places belong to pools, and a VM may have joined another one than the VM that it was created for.
+    by_place = {(context.pools[vm.name].name, vm.name): vm for vm in members}
+    sharing: dict[tuple[str, str], list[Member]] = {}
     working_first = sorted(members, key=lambda vm: (context.health[vm.name] is Answer.NO, vm.name))
     for vm in sorted(working_first, key=lambda vm: SUBSTITUTE_FOR in vm.instance.tags):
         if name := vm.instance.tags.get(SUBSTITUTE_FOR) or vm.instance.tags.get(REPLACES):
-            sharing.setdefault(name, [by_name[name]] if name in by_name else []).append(vm)
+            place = (context.pools[vm.name].name, name)
+            sharing.setdefault(place, [by_place[place]] if place in by_place else []).append(vm)
     excluded = context.fleet.placement.excluded
     found: dict[str, str] = {}
     for group in sharing.values():

@@ -16,7 +16,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Protocol
 
 from controller.core.model.availability import depends_on_unknown_power
-from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.reasons import SELF_ENDING, Blocked, Prevented
 from controller.core.placement import spread
 from controller.core.placement.spread import Cell, DeletePreference, cell_of
 from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -275,10 +275,15 @@ def _blocked(
     """Return the VMs that would be deleted if they were not kept: named ones, and as many as are missing."""
     members = [one for one in selection.members if one.name in kept]
     names = [one.name for one in members if is_named(selection, one.name)]
-    if missing >= len(members):
-        names += [one.name for one in members]
-    elif missing > 0:
-        names += [one.name for one in _first_in(*_rows_and_cells(selection, members, missing))]
+    # The scale-in takes the VMs that become free first, so a hold is in its way only if those are too few.
+    passing = {name for name, one in kept.items() if one.reason in SELF_ENDING or one.until}
+    for is_passing in (True, False):
+        group = [one for one in members if (one.name in passing) is is_passing]
+        if missing >= len(group):
+            names += [one.name for one in group]
+        elif missing > 0:
+            names += [one.name for one in _first_in(*_rows_and_cells(selection, group, missing))]
+        missing -= len(group)
     for name in dict.fromkeys(names):
         blocker = kept[name]
         yield Blocked(blocker.reason, blocker.detail, name, blocker.until)

@@ -106,6 +106,13 @@ def slot_of(ref: ScaleSetRef, instance: Instance) -> Slot | None:
     return of_disks[0] if of_disks and tagged not in of_disks else tagged
 
 
+def has_wanted_slot(fleet: Fleet, instance: Instance) -> bool:
+    """Whether a VM is in a slot that its pool wants."""
+    slot = slot_of(fleet.ref, instance)
+    pools = (pool for pool in fleet.pools if slot and pool.name == slot.pool)
+    return slot is not None and any(slot.number <= pool.count for pool in pools)
+
+
 def slot_key(fleet: Fleet, instance: Instance) -> str:
     """Return the key of the slot of a VM; empty without one."""
     slot = slot_of(fleet.ref, instance) if fleet.identity else None

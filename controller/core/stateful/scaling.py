@@ -12,7 +12,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.stateful import filling, inventory, record
-from controller.core.stateful.names import disk_named, disks_of, slot_of
+from controller.core.stateful.names import disk_named, disks_of, has_wanted_slot, slot_of
 from providers.slots import ResourceState
 
 if TYPE_CHECKING:
@@ -80,10 +80,9 @@ def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def _of_unmanaged(context: PlanningContext) -> Iterator[Blocked]:
-    replicas = {pool.name: pool.count for pool in context.fleet.pools}
     for member in context.by_phase.unmanaged:
         slot = slot_of(context.fleet.ref, member.instance)
-        if slot and slot.number <= replicas.get(slot.pool, 0):
+        if slot and has_wanted_slot(context.fleet, member.instance):
             words = f"slot {slot.key} is used by {member.name}, which is not managed; add the VM to spec.adopt, or delete it"
             yield Blocked(Prevented.SLOT, words)
 

@@ -1,15 +1,19 @@
-"""Keeps the tag ``evenkeel-substitute-for`` true: a successor inherits it, and a substitute that stays for good loses it."""
+"""Keeps the tags of substitutes true: a successor inherits ``evenkeel-substitute-for``, and a VM that stays for good loses its tag."""
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphans import all_members_present
+from controller.core.gate.proposal import WORK
+from controller.core.lifecycle import tag_copies
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import Create, Install, Operate, Tag
-from controller.core.model.tags import SUBSTITUTE_FOR
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.rollout.member_tags import MAX_PER_PASS, may_tag
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.zone_loss import lost
 
 if TYPE_CHECKING:
@@ -28,27 +32,37 @@ def pass_on(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
-    """Add a step for each substitute that its pool has room for, once all VMs count again.
+    """Add a step for each VM that was created for another one and has got a place of its own, once all VMs count again.
 
-    With ``evenkeel-substitute-for``, any later fault of the original VM would be taken for the failure of its zone, and the
-    substitute would be deleted after it.
+    With its tag, a scale-in would delete it whatever the spread, and a cost limit would not count it. With
+    ``evenkeel-substitute-for``, any later fault of the original VM would also be taken for the failure of its zone.
     """
-    back = set(_originals(context))
-    # The room that lost VMs leave is theirs, also if they are in another zone.
-    if not back or context.lost:
+    active = context.by_phase.active
+    doubles = find_doubles(context, active)
+    stale = dict.fromkeys(_originals(context), SUBSTITUTE_FOR)
+    for member in active if doubles else ():
+        original = member.instance.tags.get(REPLACES)
+        if member.name in doubles and original and original not in context.disruption_records:
+            stale.setdefault(member.name, REPLACES)
+    # The room that lost VMs leave is theirs, also if they are in another zone. So is that of VMs without their tags.
+    if not stale or context.lost or context.unclaimed:
         return
     # A list that lacks VMs shows room that the pool does not have.
     is_known = context.memory.all_known_below is not None
     if not (is_known or all_members_present(context.fleet, context.observed)):
         return
-    back -= {one.name for one in draft.deleted}
-    back -= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
-    too_many = context.surplus()
+    busy = {one.name for one in draft.deleted}
+    busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
+    # The next pass may want another count.
+    replaced = (one for one in draft.deleted if draft.admitted[one.name].kind & WORK)
+    too_many = context.surplus() - Counter(context.pools[one.name].name for one in replaced)
     why = "it is no longer a substitute: its pool has room for it"
     steps = [
-        Tag(one.name, {SUBSTITUTE_FOR: None}, Reason.SUBSTITUTE_KEPT, why)
-        for one in context.by_phase.active
-        if one.name in back and not too_many[context.pools[one.name].name] and may_tag(context, one)
+        Tag(one.name, {stale[one.name]: None}, Reason.SUBSTITUTE_KEPT, why)
+        for one in active
+        if one.name in stale and one.name not in busy
+        if not too_many[context.pools[one.name].name] and may_tag(context, one)
+        if not tag_copies.obstacle(context, one, {})
     ]
     draft.add_steps(steps[:MAX_PER_PASS])
 

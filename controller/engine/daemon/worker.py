@@ -393,11 +393,12 @@ def summary_of(report: PassReport, failures: int) -> PassSummary:
 
 
 def has_failed(report: PassReport) -> bool:
-    """Whether a pass made no progress because of an error: no observation, a refused plan, or only failed actions."""
+    """Whether a pass made no progress because of an error: a failed read, a refused plan, or only failed actions."""
     if report.plan is None or report.violations:
         return True
     progress = any(one.accepted and one.verb in _PROGRESS for one in report.outcomes)
-    return not progress and any(one.has_failed for one in report.outcomes)
+    was_cut_short = report.error is not None or report.incident is not None
+    return not progress and (was_cut_short or any(one.has_failed for one in report.outcomes))
 
 
 def is_in_progress(report: PassReport) -> bool:

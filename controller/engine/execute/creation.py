@@ -8,10 +8,10 @@ again. No request is repeated. With ``identity``, the disks and NICs of a slot a
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.context import memory_updates
 from controller.core.model import tag_values, tags, unavailable_offerings
 from controller.core.model.observed import Memory
 from controller.core.model.serials import late_requests_until, note_answers
@@ -323,7 +323,7 @@ async def _in_ready_slots(
     ready: list[Create] = []
     for step in steps:
         try:
-            await _allow_connections(work, step)
+            progress = await _allow_connections(work, progress, step)
         except ProviderError as error:
             progress = _after_error(progress, Verb.CREATE, step.instance, error)
             if progress.stopped:
@@ -333,18 +333,25 @@ async def _in_ready_slots(
     return tuple(ready), progress
 
 
-async def _allow_connections(work: ExecutionContext, step: Create) -> None:
+async def _allow_connections(work: ExecutionContext, progress: Progress, step: Create) -> Progress:
     """Undo the drain of the slot's last VM, which stays with the NIC. Nothing is written if there was none."""
     nics = tuple(one for one in step.attached if ResourceType.NIC.includes(one))
     if not nics or not isinstance(work.provider, TrafficControl):
-        return
+        return progress
     template = versions.pool_for(work.fleet, work.observed, step).template
     for pool in backend_pools_in(template):
-        # An identity that may not change the pool has not drained the NIC either.
-        with suppress(Forbidden, NotFound, Rejected):
+        try:
             await work.provider.change_traffic(
                 work.fleet.ref, TrafficChange(pool, {}, {step.instance: nics})
             )
+        except (Forbidden, NotFound, Rejected):
+            # The slot needs its VM more than its connections, which a record of the VM then restores.
+            now = work.clock.now
+            memory = memory_updates.after_unconfirmed_traffic(
+                progress.memory, step.instance, now, until=now
+            )
+            progress = replace(progress, memory=memory) if work.fleet.drain else progress
+    return progress
 
 
 def _after_error(progress: Progress, verb: Verb, name: str, error: ProviderError) -> Progress:

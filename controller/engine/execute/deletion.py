@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup import owned_by_deleted
 from controller.core.context.pending_deletions import note_unanswered_deletes
 from controller.core.disruption import disruption_records
+from controller.core.lifecycle.extensions import as_owned_by
 from controller.core.model import tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.serials import serial_of
@@ -94,7 +95,7 @@ async def _observe_and_send(
             return progress.stopped_with(*(refused(Verb.DELETE, name, error) for name in names))
         # If the list is outdated for one VM, it may be outdated for others, and too many VMs would be counted. So
         # the whole batch waits (decision 0018).
-        outdated = _how_outdated(fresh, observed_names, work)
+        outdated = deletion_check.how_outdated(work.observed, fresh, observed_names, names)
         if outdated:
             unsent = tuple(not_sent(Verb.DELETE, name, outdated) for name in names)
             return _postpone(work, progress, fresh, unsent)
@@ -135,18 +136,6 @@ def _pending_names(scale_set: ScaleSet | None, names: Sequence[str]) -> tuple[st
     if serials is None:
         return ()
     return tuple(name for name in names if serials.floor <= (serial_of(name) or 0) < serials.next)
-
-
-def _how_outdated(fresh: Observed, names: Sequence[str], work: ExecutionContext) -> str:
-    """Describe how the VM list used for this plan was outdated; empty if it was current."""
-    seen = {member.name.lower(): member for member in fresh.members}
-    for name in names:
-        member = seen.get(name.lower())
-        if member is None:
-            return f"the VM list still shows {name}, which no longer exists; nothing is deleted until it is current"
-        if classify(member.instance, work.clock.now) is Phase.DELETING:
-            return f"{name} is already being deleted, which the VM list does not show yet"
-    return ""
 
 
 def _postpone(
@@ -243,7 +232,7 @@ def _with_owned_resources(progress: Progress, fresh: Observed, names: Collection
 async def _observe(work: ExecutionContext, names: Sequence[str]) -> Observed:
     """Observe these VMs again. Raises ``ProviderError``."""
     snapshot = await observe_members(work.fleet, work.provider, work.clock, names=names)
-    return read_snapshot(work.fleet.ref, snapshot, work.observed.catalog)
+    return as_owned_by(work.fleet, read_snapshot(work.fleet.ref, snapshot, work.observed.catalog))
 
 
 def _refusal(work: ExecutionContext, fresh: Observed, name: str) -> str:

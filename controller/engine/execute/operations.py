@@ -18,6 +18,7 @@ from controller.core.migration.old_vm import failure_kind, failure_subject
 from controller.core.model import tag_values
 from controller.core.model.observed import FailedRequest
 from controller.core.model.reasons import Reason
+from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.snapshots import update_members
 from controller.core.model.tags import LEAVING
 from controller.core.placement.network_preflight import backend_pools_in
@@ -210,7 +211,12 @@ async def _change_pool(
         if isinstance(work.provider, TrafficControl):
             await work.provider.change_traffic(work.fleet.ref, change)
     except ProviderError as error:
-        noted = _remember(work, progress, pool, Action.DRAIN, error)
+        noted, now = _remember(work, progress, pool, Action.DRAIN, error), work.clock.now
+        for name in change.stop if isinstance(error, OutcomeUnknown) else ():
+            memory = memory_updates.after_unconfirmed_traffic(
+                noted.memory, name, now, until=now + LATE_REQUEST
+            )
+            noted = replace(noted, memory=memory)
         outcomes = [refused(Verb.TRAFFIC, one.instance, error) for one in steps]
         return (
             noted.stopped_with(*outcomes)
@@ -273,20 +279,22 @@ async def _send_to_old(work: ExecutionContext, progress: Progress, step: Migrate
         if isinstance(error, (*_REFUSALS, OfferingError, QuotaExceeded)):
             progress = _remember_old(work, progress, step, error)
         return progress.with_failure(outcome)
+    if step.action is OldVmAction.START:
+        # Azure accepts a start before it looks for a host.
+        progress = _remember_old(work, progress, step, None)
     return progress.with_outcomes(
         accepted(Verb.MIGRATE, name, f"{name} of the old set: requested to {step.what}")
     )
 
 
 def _remember_old(
-    work: ExecutionContext, progress: Progress, step: Migrate, error: ProviderError
+    work: ExecutionContext, progress: Progress, step: Migrate, error: ProviderError | None
 ) -> Progress:
     action, now = failure_kind(step.action), work.clock.now
     subject, until = (
         failure_subject(step.request.vm, action),
         now + memory_updates.retry_delay(action),
     )
-    failure = FailedRequest(
-        subject, action, now, until, f"Azure refused to {step.what}: {error}", is_refusal=True
-    )
+    words = f"Azure refused to {step.what}: {error}" if error else "its start has failed"
+    failure = FailedRequest(subject, action, now, until, words, is_refusal=error is not None)
     return replace(progress, memory=memory_updates.after_request(progress.memory, subject, failure))

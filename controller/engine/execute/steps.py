@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING
 from controller.core import guard
 from controller.core.companions import records as companion_records
 from controller.core.context import exact_times, memory_updates
+from controller.core.context.failed_requests import with_inherited_drains
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
 from controller.engine.execute.companions import CompanionWriter
@@ -107,6 +108,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await delete_members(work, progress)
     progress = await prepare_slots(work, progress)
     progress = await create_members(work, progress)
+    work = replace(work, plan=with_inherited_drains(work.plan, work.observed, progress.memory))
     progress = await delete_set(work, progress)
     progress = await write_settled(work, progress)
     progress = await change_tags(work, progress, copies)
@@ -130,7 +132,8 @@ def _tag_steps(plan: Plan) -> tuple[list[Tag], list[Tag]]:
         if isinstance(step, Tag):
             can_wait = step.reason is Reason.RECORD_COPIED and step.instance not in operated
             (copies if can_wait else urgent).append(step)
-    return urgent, copies
+    # A renamed pool takes over its VMs only while it is new. After a crash, an adopted VM would be the only one with its tag.
+    return sorted(urgent, key=lambda step: step.reason is Reason.ADOPT), copies
 
 
 async def change_tags(

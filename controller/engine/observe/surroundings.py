@@ -40,12 +40,17 @@ async def _read_backend_pool(
 ) -> BackendPool:
     if not isinstance(provider, TrafficControl):
         return BackendPool({}, "the provider has no load balancers", is_lasting=True)
+    vms = [member.instance for member in reads.backends_to_read(fleet, observed)]
     try:
-        enabled = await provider.traffic(fleet.ref, pool, [one.instance for one in observed.owned])
+        enabled = await provider.traffic(fleet.ref, pool, vms)
     except NotFound:
         return BackendPool({})
     except ProviderError as error:
-        return BackendPool({}, str(error), is_lasting=isinstance(error, Forbidden | Rejected))
+        is_lasting = isinstance(error, Forbidden | Rejected)
+        # Once the tags are written again, nothing would tell the lost drains from those of people.
+        if reads.has_lost_tags(observed) and not is_lasting:
+            raise
+        return BackendPool({}, str(error), is_lasting)
     return BackendPool(enabled)
 
 

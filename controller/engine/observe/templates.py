@@ -49,6 +49,9 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
         if memory.versions is None:
             return observation
         return replace(observation, memory=replace(memory, versions=None))
+    if has_rollouts and observed.serials and not read_progress(observed):
+        # Rollouts begin. What was only remembered until now is no way back, and must not be stored.
+        memory = replace(memory, versions=None)
     known = versions.with_those_of_spec(fleet, memory.versions or ())
     if store is not None and reads.is_store_due(observed, memory):
         memory = await _read(fleet, store, observed, replace(memory, versions=known))

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.observed import Observed
-from controller.core.model.set_up import is_set_up, parse_set_up
+from controller.core.model.set_up import is_being_set_up, is_set_up, parse_set_up
 from controller.core.model.snapshots import parse_serials, read_member
 from controller.formats.documents.fleet_document import condition_entry
 from controller.formats.documents.observation_shape import (
@@ -139,7 +139,8 @@ def _member(
     set_up = is_set_up(instance, known, now)
     member = read_member(ref, instance, owned=shape.owned, set_up=set_up)
     fingerprint = shape.fingerprint or member.fingerprint
-    return replace(member, fingerprint=fingerprint, listed=shape.listed)
+    is_new = is_being_set_up(instance, known, now)
+    return replace(member, fingerprint=fingerprint, listed=shape.listed, is_new=is_new)
 
 
 def _lock_entry(lock: Lock) -> dict[str, Json]:

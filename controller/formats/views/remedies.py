@@ -79,7 +79,10 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.REPLACEMENT_STUCK: f"repair the new VM, or withdraw the request with {suggest('replace --cancel', FLEET, VM)}",
     Prevented.NOT_ADMITTED: "wait for the `admit` hook; if it keeps refusing, see its message",
     Prevented.BUSY: "wait until a VM is idle, or name one in `scaleIn.remove`",
-    Prevented.IDLE_UNKNOWN: "run the daemon, and make the metric of `idleFirst` report the VM",
+    Prevented.IDLE_UNKNOWN: (
+        "run the daemon, and make the metric of `idleFirst` report the VM, "
+        f"or give up its job: {suggest('deallocate --force', FLEET, VM)}"
+    ),
     Prevented.CANNOT_DEALLOCATE: "name the VM in `scaleIn.remove` to delete it",
     Prevented.CLEANUP: "wait for the `goneHooks`; if one keeps failing, see its message",
     Prevented.SLOT: "restore, detach or move the disk that the message names",

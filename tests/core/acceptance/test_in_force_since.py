@@ -69,3 +69,11 @@ def test_future_time_is_replaced() -> None:
     history.read(content(absent_fleet("a"), fleet_named("b")))
     history.read(content(absent_fleet("a"), fleet_named("b")), seconds=-86_400)
     assert history.spec("a").in_force_since == history.now
+
+
+def test_unreadable_at_the_start() -> None:
+    """A process without a saved state that first cannot read its source counts the time from when it can."""
+    history = SpecHistory()
+    history.read(failure())
+    history.read(content(absent_fleet("a")))
+    assert history.spec("a").in_force_since == history.now

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controller.core import guard
-from controller.core.cleanup import orphan_deletion, orphans
+from controller.core.cleanup import orphan_deletion, orphans, owned_by_deleted
 from controller.core.model import tags
 from controller.core.model.observed import Memory, Observed
 from controller.core.model.reasons import Reason
@@ -136,6 +136,19 @@ def test_attached_disk_is_no_orphan() -> None:
         memory = Memory(owned_by_deleted=((one.id.lower(), "web-000005"),))
         assert (orphans.find_orphans(cleaning_fleet(), names, (one,), memory) == (one,)) is asked
         assert orphans.unlisted_owners(names, (one,)) == ()
+
+
+@pytest.mark.parametrize(("hours_older", "is_certain"), [(1, True), (0, False)])
+def test_name_returns_before_the_search(hours_older: int, *, is_certain: bool) -> None:
+    """The disk of a deleted VM does not count as detached because a later VM with its name lacks it."""
+    disk, created = a_disk(None), CREATED - timedelta(hours=hours_older)
+    deleted = a_member(5, created_at=created, owned_resources=(disk.id,))
+    seen = with_disks(observed_with(disk), HAS)
+    memory = owned_by_deleted.note_deletions(Memory(), [deleted])
+    memory = owned_by_deleted.after_observation(memory, seen)
+    names = orphans.orphan_names(cleaning_fleet(), seen)
+    (found,) = orphans.find_orphans(cleaning_fleet(), names, (disk,), memory)
+    assert (found.deleted_vm == deleted.name) is is_certain
 
 
 def test_guard_uses_the_age_of_the_vm() -> None:

@@ -242,3 +242,17 @@ def test_released_fleets_keep_their_plans() -> None:
     """L1: without the tag, a plan has no sign of replacements."""
     made = plan(a_fleet(pools=(a_pool(6),)), observed(SIX), Memory(), NOW)
     assert (made.steps, made.leaving, made.replacing) == ((), None, ())
+
+
+def test_marked_successor_remains_one() -> None:
+    """A successor that is marked itself makes no surplus, so it keeps its mark and gets a successor of its own."""
+    successor = a_member(4, "2", tags={tags.REPLACES: "web-000001"})
+    members = (
+        a_member(1, "1", health=Health.UNHEALTHY),
+        a_member(2, "1"),
+        a_member(3, "3"),
+        successor,
+    )
+    fleet = a_fleet(pools=(a_pool(3),), update=Update(max_surge=Share(2)))
+    made = plan_with("1a 4a", members, fleet)
+    assert (made.leaving, [step.zone for step in made.creates]) == (None, ["2"])

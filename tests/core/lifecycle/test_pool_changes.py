@@ -218,3 +218,10 @@ def test_removed_pool_counts_for_reachable_skew() -> None:
     fleet = a_fleet(pools=(a_pool(0),), placement=Placement(zones=("1", "2")))
     made = plan(fleet, observed(members, locks=None), Memory(), NOW)
     assert (made.spread.skew_after, made.spread.reachable_skew) == (0, 0)
+
+
+def test_interrupted_renaming_keeps_pool_together() -> None:
+    """The last VM of a renamed pool follows the others, although an empty pool of the same size lacks more VMs."""
+    fleet = a_fleet(pools=(a_pool(2, name="store"), FRONT))
+    made = planned(fleet, [*of_pool("store", {"1": 1}), *of_pool("db", {"2": 1}, first=2)])
+    assert [step.tags[POOL] for step in made.steps if isinstance(step, Tag)] == ["store"]

@@ -96,3 +96,11 @@ def test_moved_adopted_vm_is_not_doubled(name: str, created: int) -> None:
     found = {tags.OWNER: "ek-before-the-move", tags.FLEET: "web", tags.ADOPTED: "db1"}
     moved = a_member(name=name, owned=False, tags=found)
     assert len(plan(a_fleet(1), observed([moved]), Memory(), NOW).creates) == created
+
+
+@pytest.mark.parametrize(("tagged", "waits"), [(8, True), (2, False)])
+def test_lost_tags_make_no_edit_smaller(tagged: int, *, waits: bool) -> None:
+    """An edit from 16 VMs to 2 needs its approval as soon as it deletes one, however many have lost their tags."""
+    members = [a_member(serial, "1", owned=serial <= tagged) for serial in range(1, 17)]
+    made = plan(a_fleet(2), observed(members), Memory(), NOW)
+    assert made.awaits_approval is waits

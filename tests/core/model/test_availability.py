@@ -224,6 +224,22 @@ def test_which_failed_vms_have_run(
     assert surely_never_ran(found, NOW) is (is_young and answer is Answer.NO)
 
 
+@pytest.mark.parametrize(
+    ("state", "phase"),
+    [(ProvisioningState.SUCCEEDED, Phase.FAILED), (FAILED, Phase.FAILED_CREATE)],
+)
+def test_installed_extension_shows_a_run(state: ProvisioningState, phase: Phase) -> None:
+    """A young VM whose start has failed is no failed creation if an extension was installed on it."""
+    found = an_instance(
+        provisioning_state=FAILED,
+        power_state=PowerState.DEALLOCATED,
+        created_at=NOW - 20 * MINUTE,
+        failure=Failure("AllocationFailed", "", NOW),
+        extensions=(Extension("agent", state),),
+    )
+    assert classify(found, NOW) is phase
+
+
 @pytest.mark.parametrize("state", [FAILED, ProvisioningState.CREATING])
 @pytest.mark.parametrize(("days", "is_replaced"), [(7, True), (365, False)])
 def test_long_kept_vm_is_no_failed_creation(

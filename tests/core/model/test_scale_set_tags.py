@@ -38,8 +38,9 @@ WITH_UNAVAILABLE = Memory(
 
 
 def an_observation(numbers: tuple[int, ...], floor: int, following: int) -> Observed:
-    """An observation of VMs with these numbers, with the tag ``floor/following``."""
-    found = observed([a_member(n) for n in numbers], scale_set=a_scale_set(following, floor))
+    """An observation of VMs with these numbers, with the tag ``floor/following``. They are set up."""
+    members = [replace(a_member(n), set_up=True) for n in numbers]
+    found = observed(members, scale_set=a_scale_set(following, floor))
     return replace(found, serials=Serials(floor, following), reserved_at=LONG_AGO)
 
 

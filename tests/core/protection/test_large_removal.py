@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.model.observed import Memory
-from controller.core.model.tags import LEAVING
+from controller.core.model.observed import Memory, Removal
+from controller.core.model.tags import LEAVING, SCALED_IN
 from controller.core.plan import plan
 from controller.core.protection.large_removal import removal_of
 from controller.spec.values import DeletionPolicy
@@ -44,3 +44,15 @@ def test_removed_pool_holds_no_other_fleet() -> None:
     assert removal_of(fleet, seen, GROUPS, NOW).removed == 0
     deleted = replace(fleet, absent=True, deletion_policy=DeletionPolicy.DELETE)
     assert removal_of(deleted, seen, GROUPS, NOW).removed == 20
+
+
+@pytest.mark.parametrize("state", ["is_frozen", "suspended"])
+def test_pause_approves_nothing(state: str) -> None:
+    """A deletion that waits as part of a large removal still waits after a freeze or a suspension, when the other fleets are done."""
+    fleet, seen = a_fleet(2), observed([a_member(n) for n in range(1, 7)])
+    assert seen.scale_set is not None
+    waiting = plan(fleet, replace(seen, others=(Removal(GROUPS, 12, 10),)), Memory(), NOW)
+    written = {**seen.scale_set.tags, SCALED_IN: waiting.scaled_in}
+    seen = replace(seen, scale_set=replace(seen.scale_set, tags=written))
+    assert plan(fleet, seen, Memory(), NOW).awaits_approval
+    assert plan(replace(fleet, **{state: True}), seen, Memory(), NOW).scaled_in == ""

@@ -15,7 +15,17 @@ from controller.core.model.steps import Plan
 from controller.core.plan import plan
 from controller.spec.values import Placement, SizeChoice, Spot
 from providers.base import Health, PowerState, Priority, ProvisioningState
-from tests.harness.builders import D2AS, D2S, NOW, a_catalog, a_fleet, a_member, a_pool, observed
+from tests.harness.builders import (
+    D2AS,
+    D2S,
+    NOW,
+    a_catalog,
+    a_fleet,
+    a_lock,
+    a_member,
+    a_pool,
+    observed,
+)
 
 FAMILY = "standardDSv5Family"
 
@@ -197,3 +207,17 @@ def test_stopped_vm_allows_no_second_deletion() -> None:
     """A stopped VM in another pool is no reason to delete two at once while the old pool has one more than needed."""
     made = replaced((14, 14), old=7, idle={"power_state": PowerState.STOPPED})
     assert len(made.victims) == 1
+
+
+def test_failed_creation_allows_no_second() -> None:
+    """While a failed creation that cannot be deleted yet leaves one VM missing, no other is deleted early."""
+    failed = {
+        "provisioning_state": ProvisioningState.FAILED,
+        "power_state": PowerState.UNKNOWN,
+        "created_at": NOW,
+    }
+    pools = (a_pool(0, name="blue"), a_pool(3, name="green"), a_pool(1, name="other"))
+    blue = [replace(a_member(n, str(n)), pool="blue") for n in (1, 2, 3)]
+    vms = [*blue, replace(a_member(4, "1", **failed), pool="other")]
+    seen = observed(vms, catalog=a_catalog({FAMILY: (8, 8)}), locks=[a_lock("web-000004")])
+    assert plan(a_fleet(pools=pools), seen, Memory(), NOW).victims == ()

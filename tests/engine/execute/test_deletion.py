@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import count
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -15,13 +15,15 @@ from controller.engine.execute.outcome import Verb
 from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller, DeletionMode, SizeChoice
-from providers.base import LockLevel, ScaleSetRequest
+from providers.base import LockLevel, PowerOperation, ScaleSetRequest
+from providers.operations import InstallExtension
 from providers.simulated.world import events
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
     DeleteUnderLock,
+    ExtensionFault,
     ForeignEdit,
 )
 from tests.engine.altered_provider import AlteredProvider
@@ -414,9 +416,34 @@ def test_vms_are_counted_again_after_a_delay(deletion: DeletionMode) -> None:
     assert len(live_members(provider.region, REF)) == 5
 
 
+@pytest.mark.parametrize(
+    "change",
+    [{"tags": {tags.OWNER: None}}, {"operation": PowerOperation.POWER_OFF}],
+    ids=["untagged", "stopped"],
+)
+def test_recount_needs_vms_that_serve(change: dict[str, Any]) -> None:
+    """A delayed deletion is not sent if another VM still exists, but is no longer managed or has stopped serving."""
+    provider = converged_provider(web(3))
+    region = provider.region
+    stays = min(set(live_members(region, REF)) - set(selected_victims(web(2), provider)))
+
+    def slow_and_changed() -> None:
+        events.apply(region.world, ForeignEdit(0, stays, **change), region.clock.elapsed)
+        region.clock.advance(40.0)
+
+    report = run(run_pass(web(2), before_the_request(provider, slow_and_changed), region.clock))
+    assert names(report.outcomes, Verb.DELETE) == []
+    assert report.outcomes[0].sentence.startswith(f"{stays} no longer counts")
+
+
 def test_confirmed_count_allows_the_deletion() -> None:
-    """If the VMs are counted again with the same result, the deletion is sent."""
+    """If the VMs are counted again with the same result, the deletion is sent, also beside a failed extension of others."""
     provider = converged_provider(web(6))
+    region, kind = provider.region, {"publisher": "a", "type": "b", "typeHandlerVersion": "1.0"}
+    region.use(replace(region.scenario, extensions=(ExtensionFault(),)))
+    stays = min(set(live_members(region, REF)) - set(selected_victims(web(3), provider)))
+    region.operate(REF, stays, InstallExtension("policy", kind))
+    region.clock.advance(600.0)
     slow = before_the_request(provider, lambda: provider.region.clock.advance(40.0))
     report = run(run_pass(web(3), slow, provider.region.clock))
     assert len(names(report.outcomes, Verb.DELETE)) == 3

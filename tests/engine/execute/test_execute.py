@@ -97,3 +97,15 @@ def test_suspended_fleet_is_not_changed(word: str, replicas: int) -> None:
     assert (done.end, done.rounds, done.reports[0].outcomes) == (end, 1, ())
     assert provider.region.world.sets == before
     assert len(live_members(provider.region, REF)) == 3
+
+
+def test_pool_tags_precede_adoptions() -> None:
+    """The VMs of a renamed pool get its tag before an adopted VM does, so that a crash in between loses none of them."""
+    fleet = web(2)
+    provider = converged_provider(replace(fleet, pools=(replace(fleet.pools[0], name="old"),)))
+    provider.region.create(REF, _foreign("found-vm"))
+    provider.region.clock.advance(A_WHILE)
+    renamed = replace(fleet.pools[0], name="new", replicas=3)
+    report = one_pass(replace(fleet, pools=(renamed,), adopt=("found-vm",)), provider)
+    expected = ["tag web-000001 +", "tag web-000002 +", "tag found-vm +"]
+    assert summarize(report.outcomes)[:3] == expected

@@ -2,22 +2,43 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from controller.core.disruption.disruption_records import format_records
+from controller.core.model import tag_values, tags
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
-from tests.harness.running_fleet import NEW
+from tests.harness.running_fleet import NEW, vm
 
 pytestmark = pytest.mark.slow
 
 
-def test_notice_holds_up_other_zones() -> None:
-    """While a VM is drained for its eviction, a rollout drains none in another zone."""
+@pytest.mark.parametrize("restoring", [False, True])
+def test_notice_holds_up_other_zones(restoring: bool) -> None:
+    """While a VM is drained for its eviction, a rollout drains none in another zone, also none whose drain it was undoing."""
     web = SpotFleet(replicas=6, update={"maxSurge": 4, "maxUnavailable": 2, "steps": []})
     web.edit(NEW)
     web.until(lambda: web.sent("create"))
     assert not any(record.drained_at for record in web.disruption_records.values())
     noticed = max(web.disruption_records, key=lambda name: web.vms[name].zone)
+    records = (
+        replace(record, restoring=restoring and name == vm(1))
+        for name, record in web.disruption_records.items()
+    )
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, format_records(records)))
     web.reporting = {noticed: PREEMPT}
     web.run(1)
     drained = [name for name, record in web.disruption_records.items() if record.drained_at]
     assert {web.vms[name].zone for name in drained} == {web.vms[noticed].zone}
+
+
+def test_notice_precedes_a_recorded_drain() -> None:
+    """A drain that is only recorded is not sent if the eviction of another VM is announced meanwhile."""
+    web = SpotFleet(update={"maxSurge": 1, "maxUnavailable": 1, "steps": []})
+    web.ask(vm(1))
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    web.write_tags(web.tags | {tags.LEAVING: f"{web.disruption_records[vm(1)].text} 2n"})
+    web.missing, web.reporting = 2, {vm(2): PREEMPT}
+    web.run(3)
+    assert web.names("drain") == [vm(2)]

@@ -99,6 +99,7 @@ def test_hook_that_cannot_close() -> None:
 def test_unknown_is_not_idle(fault: str, words: str) -> None:
     """Without a current value no VM is closed, and the fleet says why."""
     web = WorkerFleet()
+    web.skip(30)
     web.run(4)
     web.jobs = dict.fromkeys(web.vms) if fault == "missing" else {}
     web.frozen = asyncio.run(web.read(web.region.clock.now)) if fault == "old" else None
@@ -212,3 +213,14 @@ def test_large_edit_of_busy_workers() -> None:
     web.until(lambda: web.sent("delete"))
     web.jobs = {}
     web.reach(2)
+
+
+def test_no_stall_while_another_vm_goes() -> None:
+    """A VM without a value does not stall its fleet while the scale-in closes another one."""
+    web = WorkerFleet()
+    web.jobs = {vm(1): 1, vm(2): None}
+    web.run(8)
+    web.edit(replicas=1)
+    web.until(lambda: web.stalled or web.sent("delete"))
+    assert web.stalled is None
+    web.until(lambda: web.stalled == "IdleUnknown", 10)

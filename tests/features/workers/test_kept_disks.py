@@ -10,6 +10,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.autoscale.decide import decide
+from controller.core.model import tags
 from controller.core.model.autoscale import Members, Override, State
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
@@ -164,6 +165,38 @@ def test_start_without_capacity() -> None:
     web.edit(autoscale={**web.spec["autoscale"], "minReplicas": 4, "maxReplicas": 4})
     web.reach(4)
     assert vm(1) in web.serving
+
+
+def test_failed_start_displaces_no_warm_vm() -> None:
+    """A warm VM that works is not deleted in favour of a kept VM whose last start has failed."""
+    web = ScalingFleet(autoscale={**rules(most=5), "warm": {"members": 1}}, scaleIn=KEEP)
+    web.until(lambda: web.sent("deallocate") or web.last.observed.warm)
+    web.run(10)
+    web.by_hand(vm(3), PowerOperation.DEALLOCATE)
+    web.skip(40)
+    web.scenario(capacity=(CapacityLimit(zone=web.region.vm(vm(3)).zone, instances=0),))
+    web.by_hand(vm(3), PowerOperation.START)
+    web.skip(70)
+    web.write_tags({**web.tags, tags.WARM: "3k 4"})
+    web.edit(autoscale={**web.spec["autoscale"], "minReplicas": 2, "maxReplicas": 3})
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.REPLICAS})
+    web.run(5)
+    assert (len(web.last.observed.warm), web.sent("delete")) == (2, [])
+
+
+def test_kept_vm_is_one_sign() -> None:
+    """An unhealthy VM that was deallocated during a rollout does not count twice afterwards, and make its zone suspect."""
+    web = before_night(update=quick(maxUnavailable=1))
+    web.skip(NIGHT_BEGINS - web.minute)
+    web.region.make_unhealthy(vm(1))
+    web.skip(2)
+    web.edit(NEW)
+    web.until(lambda: len(web.deallocated) == 3)
+    web.skip(NIGHT_ENDS - web.minute)
+    web.run(10)
+    waits = (work.waits for one in web.passes for work in one.report.plan.disruptions)
+    assert "ZoneSuspect" not in {wait.reason for wait in waits if wait}
+    assert web.sent("create")
 
 
 def test_guard() -> None:

@@ -1,0 +1,146 @@
+"""Work that cannot proceed holds no place, neither in the budget nor in the step of a rollout.
+
+Otherwise the work that it waits for could be waiting for that place. So places are given last, when all other obstacles are known,
+and a VM that the fleet could not spare even after all other work is an obstacle of its own.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from controller.core.context.planning_context import once_per_context
+from controller.core.disruption.candidate import Effect, present_records
+from controller.core.disruption.order import in_order
+from controller.core.disruption.outdated import is_long_unhealthy
+from controller.core.disruption.work import is_committed, is_under_way, needs_substitute
+from controller.core.gate import floor
+from controller.core.gate.ledger import open_ledger
+from controller.core.gate.proposal import Kind
+from controller.core.model.availability import Answer
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.protection.disruption_blockers import is_off_on_purpose
+from controller.core.rollout import advance, members, steps
+from controller.core.rollout.failures import grace_period
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.candidate import Candidate
+    from controller.core.gate.ledger import Ledger
+    from controller.core.model.observed import Member
+
+_NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
+_TWO_VOTERS = Blocked(
+    Prevented.QUORUM,
+    "one of two voters is no majority, so neither is taken out of service; add a third",
+)
+
+
+def can_proceed(context: PlanningContext, candidate: Candidate) -> bool:
+    """Whether work needs nothing but a place. The further it is, the stronger an obstacle must be to stop it."""
+    record = present_records(context).get(candidate.member.name)
+    if record is None or not candidate.has_begun(record):
+        return candidate.effect is Effect.NONE
+    has_left = is_under_way(context, candidate.member, record)
+    return candidate.effect < (Effect.FORBIDS if has_left else Effect.HALTS)
+
+
+def within_steps(
+    context: PlanningContext, candidates: Sequence[Candidate], chosen: Mapping[str, Candidate]
+) -> Sequence[Candidate]:
+    """Halt the rollouts on the VMs for which their steps have no place. ``chosen`` is the work that comes first on each VM."""
+    able = {
+        candidate.member.name
+        for candidate in candidates
+        if candidate.reason is Reason.DRIFTED and can_proceed(context, candidate)
+        if can_proceed(context, chosen[candidate.member.name])
+    }
+    later: set[str] = set()
+    for pool, progress in advance.running(context) if able else ():
+        skipped = steps.skipped(context, pool, progress)
+        # A VM that has a part of the change has used its place, whether or not it can proceed.
+        own = (
+            vm
+            for vm in members.outdated(context, pool, progress)
+            if vm.name in able or (members.is_half_changed(vm) and vm.name not in skipped)
+        )
+        ordered = in_order(context, own, lambda vm: _rank_in_step(context, vm))
+        later.update(
+            vm.name for vm in islice(ordered, steps.may_change(context, pool, progress), None)
+        )
+    # Work with an obstacle is in line only if it has begun, as before a pause, and is completed.
+    return [
+        candidate.hindered(_NEXT_STEP, Effect.HALTS)
+        if candidate.member.name in later
+        and candidate.reason is Reason.DRIFTED
+        and not candidate.obstacle
+        else candidate
+        for candidate in candidates
+    ]
+
+
+def _rank_in_step(context: PlanningContext, member: Member) -> tuple[bool, ...]:
+    """A marked VM gives way only to one that will not come back by itself, because it may be waiting for that."""
+    record = present_records(context).get(member.name)
+    is_marked = (
+        record is not None
+        and not record.waits
+        and record.reason in REPLACEMENTS
+        and record.action in {Action.REPLACE, Action.UPDATE}
+    )
+    is_silent = context.availability[member.name].is_overdue(context.now)
+    is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
+    is_changing = members.is_half_changed(member) or (is_marked and record and is_committed(record))
+    return not is_changing, not is_down, not is_marked
+
+
+def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:
+    """Halt work without a substitute that the floor or the majority would refuse even if all VMs that may come back served."""
+    member, fleet = candidate.member, context.fleet
+    interrupts = candidate.action not in {Action.REPLACE, Action.UPDATE, Action.START}
+    if not interrupts or needs_substitute(context, candidate.reason, candidate.action):
+        return candidate
+    ledger, voters = _at_best(context), _at_best(context).voting_group
+    if ledger.context.serving[member.name] is not context.serving[member.name]:
+        return candidate  # The fleet is doing without it now.
+    no_majority = voters and voters.shortage(member, stays=True)
+    shortage = no_majority or floor.shortage(ledger, candidate.proposal(Kind.DISRUPTION))
+    if shortage is None:
+        return candidate
+    if context.pools[member.name].count == 1 and floor.is_last(ledger, member):
+        return candidate.hindered(_only_vm(candidate), Effect.HALTS, needs_person=True)
+    if no_majority and fleet.count == 2:
+        return candidate.hindered(_TWO_VOTERS, Effect.HALTS, needs_person=True)
+    down = (name for name, serves in ledger.counts.serving.items() if serves is not Answer.YES)
+    missing = next((f"{name} does not serve" for name in down if name != member.name), None)
+    words = f"{missing or 'a VM is missing'}, so no other is taken out of service"
+    return candidate.hindered(Blocked(shortage.reason, words), Effect.HALTS)
+
+
+def _only_vm(candidate: Candidate) -> Blocked:
+    words = (
+        "no other VM would serve; add one, or withdraw the request with --cancel"
+        if candidate.reason is Reason.ASKED
+        else "no other VM would serve meanwhile; to allow that, set update.maxUnavailable to 1"
+    )
+    return Blocked(Prevented.AVAILABILITY, words)
+
+
+@once_per_context
+def _at_best(context: PlanningContext) -> Ledger:
+    """Return the ledger in which the VMs serve that are only out for other work, or have not been down for long."""
+
+    def may_come_back(member: Member) -> bool:
+        if is_off_on_purpose(context, member):
+            return False
+        if context.health[member.name] is Answer.YES:
+            return member.name in context.disruption_records
+        return context.now < context.since(member) + grace_period(context.fleet)
+
+    active = context.by_phase.active
+    back = {member.name: Answer.YES for member in active if may_come_back(member)}
+    return open_ledger(replace(context, serving={**context.serving, **back}), active)
