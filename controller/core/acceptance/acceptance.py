@@ -153,7 +153,8 @@ def _in_force_since(
     A time in the future is from a wrong clock, and is replaced by ``now``.
     """
     if was is None:
-        return now if source is not None and source.revision else None
+        # An earlier reading of its source lacked it, also one that failed or found nothing.
+        return now if source is not None else None
     kept = was.in_force_since and min(was.in_force_since, now)
     # After a restart every fleet is frozen until its source is read. If that counted as an interruption, a process
     # that restarts often would never delete a fleet.

@@ -68,7 +68,6 @@ def surplus(context: PlanningContext) -> int:
     """
     if context.fleet.absent:
         return 0
-    named = {name.lower() for name in context.fleet.adopt}
     total = 0
     for pool in context.fleet.pools:
         members = context.members_of(pool, context.by_phase.live)
@@ -77,11 +76,21 @@ def surplus(context: PlanningContext) -> int:
         # Evicted members take no place, but the scale-in of a pool to 0 deletes them, too.
         if pool.count:
             members = tuple(one for one in members if context.counts(one) or not one.owned)
-        adopted = sum(one.name.lower() in named or SURPLUS in one.instance.tags for one in members)
+        adopted = sum(is_added(context, one) for one in members)
         # The successor of a VM that stays after all is surplus without any adoption.
         doubled = len(find_doubles(context, members)) if adopted else 0
         total += max(0, min(adopted, len(members) - doubled - pool.count))
     return total
+
+
+def is_added(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM counts towards ``surplus``."""
+    return member.name.lower() in _named(context) or SURPLUS in member.instance.tags
+
+
+@once_per_context
+def _named(context: PlanningContext) -> frozenset[str]:
+    return frozenset(name.lower() for name in context.fleet.adopt)
 
 
 def is_created_with_role(context: PlanningContext, member: Member) -> bool:

@@ -17,6 +17,7 @@ from controller.core.disruption.disruption_records import is_busy
 from controller.core.disruption.pace import read_pace
 from controller.core.lifecycle import backend_health, extensions
 from controller.core.lifecycle.extensions import ExtensionState
+from controller.core.model import tag_values, tags
 from controller.core.model.availability import (
     AVAILABLE,
     Availability,
@@ -34,7 +35,6 @@ from providers.base import Health, PowerState
 from providers.documents import mapping_in
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -259,21 +259,11 @@ def _must_report(context: PlanningContext, pool: Pool, member: Member) -> bool:
         return False
     if template := extensions.built_from(pool, member):
         return extensions.has_health_extension(template)
-    # Its template is unknown, but an older VM has the extension, so this one probably never got it.
+    # Its template is unknown. Until the scale set records which VMs are set up, no template had extensions.
     is_unfinished = not (member.adopted or member.set_up) and member.instance.extensions is not None
-    first_reporting = _first_reporting(context).get(pool.name, member.name)
-    lacks_it = context.fleet.update.is_given and is_unfinished and first_reporting < member.name
+    is_recorded = bool(tag_values.read(context.observed, tags.SET_UP))
+    lacks_it = context.fleet.update.is_given and is_unfinished and is_recorded
     return lacks_it or extensions.shows_health_extension(pool.template, member.instance)
-
-
-@once_per_context
-def _first_reporting(context: PlanningContext) -> Mapping[str, str]:
-    """Return the name of the oldest VM with a health report, by pool name."""
-    return {
-        context.pools[member.name].name: member.name
-        for member in reversed(context.by_phase.active)
-        if member.instance.health is not Health.UNKNOWN and not member.adopted
-    }
 
 
 @once_per_context
@@ -295,7 +285,7 @@ def _is_warm(context: PlanningContext, member: Member) -> bool:
 def _with_times(context: PlanningContext, member: Member, finding: _Finding) -> Availability:
     since = _first_seen(context, member, finding)
     starts = _starts(context, member)
-    if finding.kind is _Kind.BUSY:
+    if finding.kind is _Kind.BUSY or member.name in context.memory.seen_starting:
         starts.append(since or context.now)
     deadline = max(starts) + progress_deadline(context.fleet) if starts else None
     found = Availability(
@@ -332,6 +322,8 @@ def _first_seen(context: PlanningContext, member: Member, finding: _Finding) -> 
     # For a backend pool, time counts only while the probe fails and others pass it, which the reading of the pool has noted.
     if finding.kind is _Kind.AWAITED or finding.source is AvailabilitySource.BACKEND_HEALTH:
         return down.get(member.name)
+    if finding.kind is _Kind.BUSY and finding.source is AvailabilitySource.AZURE:
+        return unconfirmed.get(member.name, context.now)  # It may have been off until now.
     # The time in which a source had doubts does not shorten the grace period of a repair.
     known = (down,) if finding.kind is _Kind.DOWN else (down, unconfirmed)
     return min(times.get(member.name, context.now) for times in known)

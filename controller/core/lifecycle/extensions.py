@@ -146,13 +146,13 @@ def _as_owned(fleet: Fleet, member: Member) -> Member:
 def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     """Return the progress of a VM with the extensions of its pool.
 
-    For a VM with an earlier template it is unknown, unless that template is stored.
+    If the template of a VM is earlier and not stored, a new VM gets those of the spec. For any other the progress is unknown.
     """
     wanted = extensions_of(pool, member)
     if not wanted or member.adopted:
         return _NONE_WANTED
     shown = member.instance.extensions
-    if shown is None or built_from(pool, member) is None:
+    if shown is None or not (member.is_new or built_from(pool, member)):
         return ExtensionProgress(ExtensionState.UNKNOWN)
     present = {extension.name.lower(): extension for extension in shown}
     for number, (name, _) in enumerate(wanted):

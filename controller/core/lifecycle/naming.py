@@ -6,6 +6,7 @@ from itertools import chain, count, repeat
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import Source
+from controller.core.gate.kept_promises import being_replaced
 from controller.core.lifecycle import failed_instances
 from controller.core.model import serials
 from controller.core.model.reasons import Reason
@@ -51,7 +52,7 @@ def creations(
             for member in (*deleted, *context.decisions.undeleted_failures)
             if context.pools[member.name] is pool and member.name in failed
         ]
-        marked = _without_successor(context, pool)
+        marked = _without_successor(context, pool, len(choices.choices) - len(replaced))
         is_special = any(choice.is_earlier or choice.is_move for choice in choices.choices)
         if not (replaced or marked or is_special):
             steps += _additions(context, pool, choices.choices, names)
@@ -136,22 +137,25 @@ def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
         return 0
     members = context.members_of(pool, context.by_phase.active)
     names = {member.name for member in members}
-    substitutes = sum(member.instance.tags.get(REPLACES) in names for member in members)
+    # The successor of a marked VM that still counts is not free for another one.
+    taken = being_replaced(context) - context.decisions.replacing.keys()
+    originals = names - taken
+    substitutes = sum(member.instance.tags.get(REPLACES) in originals for member in members)
     return max(0, len(names & context.decisions.replacing.keys()) - substitutes)
 
 
-def _without_successor(context: PlanningContext, pool: Pool) -> list[Member]:
-    """Return the VMs that are being replaced and for which no other was created yet."""
-    # If a substitute is replaced too, the new VM must name the VM that waits for it.
-    remaining = (
-        one for one in context.by_phase.active if one.name not in context.decisions.replacing
-    )
-    replaced = {member.instance.tags.get(REPLACES) for member in remaining}
-    return [
-        member
-        for member in context.members_of(pool, context.by_phase.active)
-        if member.name in context.decisions.replacing and member.name not in replaced
-    ]
+def _without_successor(context: PlanningContext, pool: Pool, created: int) -> list[Member]:
+    """Return the VMs that are being replaced, have no successor yet, and may get one of the ``created`` VMs."""
+    active, replacing = context.by_phase.active, context.decisions.replacing
+    replaced = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in replacing}
+    waiting = replacing.keys() - replaced
+    members = context.members_of(pool, active)
+    names = {vm.name for vm in members}
+    marked = [vm for vm in members if vm.name in waiting]
+    # The successor of a substitute has a place of its own once that is gone, so it is only a VM that no other one waits for.
+    substitutes = [vm for vm in marked if vm.instance.tags.get(REPLACES) in names]
+    others = [vm for vm in marked if vm.instance.tags.get(REPLACES) not in names]
+    return others + substitutes[: max(0, created - len(others))]
 
 
 def reserve(context: PlanningContext, creates: Sequence[Create]) -> Reservation:

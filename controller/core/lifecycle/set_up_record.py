@@ -5,7 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.lifecycle.extensions import ExtensionState, extension_progress, extensions_in
+from controller.core.lifecycle.extensions import (
+    ExtensionState,
+    built_from,
+    extension_progress,
+    extensions_in,
+)
 from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import serial_of
 from controller.core.model.set_up import format_set_up, is_set_up
@@ -35,7 +40,8 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
 
     To save writes, it changes only when no installation is in progress. It must exist before the first VM is created.
     """
-    if not any(map(extensions_in, known_templates(context.fleet, context.observed))):
+    has_extensions = any(map(extensions_in, known_templates(context.fleet, context.observed)))
+    if not has_extensions and _is_missing(context.observed):
         return ""
     created = [vm for vm in context.observed.managed if not vm.adopted and serial_of(vm.name)]
     done = {vm.name for vm in created if vm.set_up or _has_all(context, vm)}
@@ -73,5 +79,9 @@ def _has_all(context: PlanningContext, member: Member) -> bool:
     pool = context.pool_of(member)
     if pool is None:
         return False
+    # The tag precedes the first VM with extensions, so the template of this one had none.
+    is_first = _is_missing(context.observed) and context.observed.serials is not None
+    if is_first and built_from(pool, member) is None:
+        return True
     progress = extension_progress(pool, member)
     return progress.state is ExtensionState.COMPLETE

@@ -13,12 +13,13 @@ from typing import TYPE_CHECKING
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of
 from controller.core.gate import old_set
+from controller.core.migration.record import key_of
 from controller.core.migration.state import lock_on
 from controller.core.model import tag_values
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented
 from controller.spec.values import Action
-from providers.base import LockLevel, PowerState
+from providers.base import LockLevel, PowerState, ProvisioningState
 from providers.migration import OldVmAction
 
 if TYPE_CHECKING:
@@ -35,12 +36,16 @@ _CHANGING = frozenset({PowerState.STARTING, PowerState.STOPPING, PowerState.DEAL
 
 @dataclass(frozen=True, slots=True)
 class Next:
-    """What a pass does for a marked VM, or what it waits for. With neither, the mark ends. ``since`` is the start of its drain."""
+    """What a pass does for a marked VM, or what it waits for. With neither, the mark ends.
+
+    ``since`` is the start of its drain, and ``id_time`` the time in the ``id`` of its hook calls.
+    """
 
     step: Migrate | None = None
     waits: Blocked | None = None
     calls: tuple[HookCall, ...] = ()
     since: datetime | None = None
+    id_time: datetime | None = None
 
     @property
     def is_finished(self) -> bool:
@@ -63,9 +68,8 @@ class MarkedVm:
         drained = self._drain(drain, why) if drain else Next()
         if not drained.is_finished:
             return drained
-        return replace(
-            self._power(OldVmAction.DEALLOCATE, why), calls=drained.calls, since=drained.since
-        )
+        off = self._power(OldVmAction.DEALLOCATE, why)
+        return replace(drained, step=off.step, waits=off.waits)
 
     def stay_off(self) -> Next:
         """Finish the work on a VM that is off."""
@@ -108,15 +112,22 @@ class MarkedVm:
         return Next(calls=calls)
 
     def _drain(self, drain: Drain, why: str) -> Next:
+        now, record = self.state.now, self.state.record
+        recorded = record.ids.get(key_of(self.vm.name)) if record else None
+        id_time = recorded or tag_values.next_minute(now)
+        begins = Next(id_time=id_time if drain.hooks else None)
         pools, refused = self._pools(enabled=False)
         if pools:
-            return Next(self._step(OldVmAction.STOP_TRAFFIC, why, pools))
-        now = self.state.now
+            return replace(begins, step=self._step(OldVmAction.STOP_TRAFFIC, why, pools))
+        if drain.hooks and not recorded:
+            return replace(
+                begins, waits=Blocked(Prevented.DRAINING, "the drain begins", self.vm.name)
+            )
         since = tag_values.not_later(self.state.marks[self.vm.name], now) or tag_values.next_minute(
             now
         )
         deadline = since + timedelta(minutes=drain.timeout_minutes)
-        calls = self._calls(HookPhase.DRAIN, tag_values.format_time(since), deadline)
+        calls = self._calls(HookPhase.DRAIN, tag_values.format_time(id_time), deadline)
         waits = self._hook_wait(drain, calls, deadline)
         if not calls and (refused or self.vm.traffic) and now < deadline:
             waits = Blocked(
@@ -127,7 +138,7 @@ class MarkedVm:
             )
         elif not calls and refused and drain.waits:
             waits = Blocked(Prevented.DRAIN_STUCK, refused, self.vm.name)
-        return Next(waits=waits, calls=calls, since=since)
+        return replace(begins, waits=waits, calls=calls, since=since)
 
     def _hook_wait(
         self, drain: Drain, calls: tuple[HookCall, ...], deadline: datetime
@@ -175,6 +186,8 @@ class MarkedVm:
         failure = failure_of(self.memory, failure_subject(self.vm, action), action)
         if failure is None or failure.until <= self.state.now:
             return None
+        if not (failure.is_refusal or self.vm.provisioning_state is ProvisioningState.FAILED):
+            return None  # Azure has accepted the request, and shows no failure.
         return Blocked(Prevented.REFUSED, failure.detail, self.vm.name, failure.until)
 
     def _step(self, action: OldVmAction, why: str, pools: tuple[str, ...] = ()) -> Migrate:

@@ -16,9 +16,9 @@ from controller.core.gate.old_set import OldSetGate
 from controller.core.migration import share
 from controller.core.migration.old_vm import MarkedVm, Next
 from controller.core.migration.record import (
-    MAX_MARKS,
     format_record,
     key_of,
+    most_marks,
     read_kept,
     read_record,
     with_kept,
@@ -36,14 +36,16 @@ from controller.core.migration.state import (
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import MigrationProgress
-from controller.core.model.phrases import counted
+from controller.core.model.phrases import counted, some
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import MIGRATION
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import suspension
 from controller.core.protection.approvals import is_scale_in_unapproved
+from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Direction, Process
-from providers.base import Health, LockLevel, PowerState
+from providers.base import Health, LockLevel, PowerState, ProvisioningState
+from providers.migration import OldVmAction
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -57,9 +59,7 @@ if TYPE_CHECKING:
 
 _PASSING = frozenset({Prevented.DRAINING, Prevented.IN_PROGRESS})
 _STARTABLE = frozenset({PowerState.DEALLOCATED, PowerState.STOPPED})
-_NO_REPLICAS = Blocked(
-    Prevented.OLD_SET, "the fleet has no replicas that could replace old VMs; raise `replicas`"
-)
+_NO_REPLICAS = "the fleet has no replicas that could replace old VMs"
 _NOT_APPROVED = Blocked(
     Prevented.APPROVAL, "the old VMs stay in service until the smaller number of VMs is approved"
 )
@@ -149,7 +149,9 @@ def _decide(context: PlanningContext, state: State, new: int) -> _Work:
         return _back(state, marked, present)
     stop = state.obstacle or suspension.block(state.fleet, Process.DELETE, state.now)
     if not (stop or state.fleet.count) and any(map(is_on, state.vms)):
-        stop = _NO_REPLICAS
+        is_overridden = any(pool.wanted.override == 0 for pool in state.fleet.pools)
+        remedy = "cancel the override" if is_overridden else "raise `replicas`"
+        stop = Blocked(Prevented.OLD_SET, f"{_NO_REPLICAS}; {remedy}")
     if not stop and direction is Direction.FORWARD and is_scale_in_unapproved(context):
         stop = _NOT_APPROVED
     if stop or direction is Direction.PAUSED:
@@ -186,7 +188,9 @@ def _next_vms(
 ) -> list[OldVm]:
     """Choose VMs that do not serve first, then those of one zone or fault domain: the one with the most."""
     is_paced = state.fleet.update.per_hour is not None
-    room = min(MAX_MARKS, 1 if is_paced else sum(budget_of(state.fleet))) - len(marked)
+    room = min(most_marks(state.record), 1 if is_paced else sum(budget_of(state.fleet))) - len(
+        marked
+    )
     sizes = Counter(one.domain for one in free)
     domain = marked[0].domain if marked else min(sizes, key=lambda one: (-sizes[one], one))
     idle = [one for one in free if one.name not in gate.serving]
@@ -218,14 +222,39 @@ def _back(state: State, marked: Sequence[MarkedVm], new: int) -> _Work:
     off = sorted(_startable(state), key=_order)
     locked = {one.name: lock for one in off if (lock := lock_on(state, one, LockLevel.READ_ONLY))}
     free = [one for one in off if one.name not in locked and one.name not in work.marked]
-    coming = sum(
-        one.name in work.marked or (is_on(one) and one.health is not Health.UNHEALTHY)
-        for one in state.vms
-    )
+    coming = sum(_is_coming(one, work.marked.get(one.name)) for one in state.vms)
     wanted = state.old_needed(new - sum(budget_of(state.fleet))) - coming
-    work.new = free[: max(0, min(wanted, MAX_MARKS - len(marked)))]
+    work.new = free[: max(0, min(wanted, most_marks(state.record) - len(marked)))]
     work.waits = [] if free else [*locked.values(), *_shortage(state)]
+    if not (marked or work.new):
+        work.waits = [*work.waits, *_not_back(state, new)]
     return work
+
+
+def _not_back(state: State, new: int) -> Iterator[Blocked]:
+    """Yield that old VMs do not serve although they have had time to start, if some of the ``new`` VMs stay for them."""
+    started = tag_values.not_later(state.record.last_begun if state.record else None, state.now)
+    if started and state.now < started + progress_deadline(state.fleet):
+        return
+    kept = min(new, state.new_needed(len(state.serving())))
+    if kept > state.new_needed(len(state.returnable())) and (down := _down(state)):
+        verb, them = ("does", "it") if len(down) == 1 else ("do", "them")
+        yield Blocked(
+            Prevented.OLD_SET,
+            f"{some(down)} of the old set {verb} not serve, so the fleet keeps VMs for {them}; repair {them}",
+        )
+
+
+def _down(state: State) -> list[str]:
+    return [vm.name for vm in state.vms if is_on(vm) and not state.works(vm)]
+
+
+def _is_coming(vm: OldVm, marked: Next | None) -> bool:
+    """Whether an old VM serves or is on its way. Others are started in place of one that is not."""
+    if marked:
+        return marked.waits is None or marked.waits.reason in _PASSING
+    has_failed = vm.provisioning_state is ProvisioningState.FAILED
+    return is_on(vm) and vm.health is not Health.UNHEALTHY and not has_failed
 
 
 def _shortage(state: State) -> Iterator[Blocked]:
@@ -268,14 +297,20 @@ def _next_record(state: State, record: Record, work: _Work, existing: int) -> Re
     marks |= dict.fromkeys(key_of(one.name) for one in work.new)
     is_back = state.migration.direction is Direction.BACK
     is_paced = bool(work.new and state.fleet.update.per_hour and not is_back)
+    is_started = any(
+        old.step and old.step.action is OldVmAction.START for old in work.marked.values()
+    )
     is_whole = len(state.vms) >= record.old and not state.obstacle
     following = replace(
         record,
         marks=marks,
+        ids={key_of(name): one.id_time for name, one in work.marked.items()},
         is_done=is_whole
         and state.migration.direction is Direction.FORWARD
         and not (record.on or marks),
-        last_begun=tag_values.next_minute(state.now) if is_paced else record.last_begun,
+        last_begun=tag_values.next_minute(state.now)
+        if is_paced or is_started
+        else record.last_begun,
         # One that was started later is like any other.
         left_off=record.left_off - {key_of(one.name) for one in state.vms if is_on(one)},
     )
@@ -338,8 +373,10 @@ def _waits_for(state: State, waits: Sequence[Blocked]) -> str:
         )
     if state.marks:
         return f"; next: {', '.join(state.marks)}"
-    is_back = state.migration.direction is Direction.BACK
-    return f"; it waits for {'old VMs to serve, and for the scale-in' if is_back else 'new VMs to serve'}"
+    if state.migration.direction is not Direction.BACK:
+        return "; it waits for new VMs to serve"
+    down = _down(state)
+    return f"; it waits for {some(down) if down else 'old VMs'} to serve, and for the scale-in"
 
 
 def _left_off(state: State) -> Iterator[str]:

@@ -3,6 +3,8 @@
 An example: ``3fa9c1d2/6/0/5/p+4 9d1e07aa@hv0k2 !51c0b7e4``. The first entry has the digest of the old set's id, its VMs and those of
 the fleet at the beginning, the old VMs that are on, and after ``+`` the new VMs that replace them all. VMs are named by digests,
 which keeps the value short. Until a migration can begin, a last entry such as ``=3`` has the number of VMs that the fleet keeps.
+
+A VM has one entry, with the start of its drain. With hooks, another one before it has the time in their ``id``.
 """
 
 from __future__ import annotations
@@ -24,7 +26,8 @@ if TYPE_CHECKING:
 
 MAX_MARKS = 20
 MAX_LEFT_OFF = 50
-"""With these limits, the value fits into the four parts of a tag."""
+_ROOM = 900
+"""The characters that entries can have in the four parts of a tag. A VM that is left off takes 10, a marked one up to 30."""
 
 _NUMBER = "([0-9]{1,4})"
 _HEAD = re.compile(
@@ -47,8 +50,9 @@ class Record:
         is_probed: Whether old VMs have reported their health.
         is_done: Whether all old VMs were off. The old set is then read only for ``migration: Back``.
         is_undone: Whether ``migration: Back`` has reached its end. The old VMs are then left to their owner.
-        last_begun: When the work on an old VM last began, if ``update.perHour`` limits that.
+        last_begun: When an old VM was last started, or the work on one began that ``update.perHour`` limits.
         marks: The old VMs that are being taken out of service or put back, with the start of their drain.
+        ids: The time in the ``id`` of the hook calls of each drain. It is recorded before the first call, the start after it.
         left_off: Old VMs that were off at the beginning, and are never started.
     """
 
@@ -62,7 +66,14 @@ class Record:
     is_undone: bool = False
     last_begun: datetime | None = None
     marks: Mapping[str, datetime | None] = field(default_factory=dict)
+    ids: Mapping[str, datetime | None] = field(default_factory=dict)
     left_off: frozenset[str] = frozenset()
+
+
+def most_marks(record: Record | None) -> int:
+    """Return how many old VMs can be marked at a time."""
+    left_off = len(record.left_off) if record else 0
+    return min(MAX_MARKS, (_ROOM - 10 * left_off) // 30)
 
 
 def key_of(name: str) -> str:
@@ -76,6 +87,7 @@ def read_record(observed: Observed, migration: Migration | None = None) -> Recor
     found, entries = _HEAD.fullmatch(head), [_ENTRY.fullmatch(one) for one in rest]
     if not (found and all(entries)) or (migration and found[1] != key_of(migration.source)):
         return None
+    marks = [(one[2], tag_values.parse_time(one[3])) for one in entries if one and not one[1]]
     return Record(
         source=found[1],
         old=int(found[2]),
@@ -86,7 +98,8 @@ def read_record(observed: Observed, migration: Migration | None = None) -> Recor
         is_done=found[6] == "d",
         is_undone=found[6] == "u",
         last_begun=tag_values.parse_time(found[7]),
-        marks={one[2]: tag_values.parse_time(one[3]) for one in entries if one and not one[1]},
+        marks=dict(marks),
+        ids=dict(reversed(marks)),
         left_off=frozenset(one[2] for one in entries if one and one[1]),
     )
 
@@ -96,7 +109,11 @@ def format_record(record: Record) -> str:
     flags = "p" * record.is_probed + ("u" if record.is_undone else "d" * record.is_done)
     head = f"{record.source}/{record.old}/{record.new}/{record.on}/{flags}{_at(record.last_begun)}"
     head += "" if record.worth is None else f"+{record.worth}"
-    marks = (f"{key}{_at(since)}" for key, since in sorted(record.marks.items()))
+    marks = dict.fromkeys(
+        f"{key}{_at(moment)}"
+        for key, since in sorted(record.marks.items())
+        for moment in (record.ids.get(key) or since, since)
+    )
     return " ".join((head, *marks, *(f"!{key}" for key in sorted(record.left_off))))
 
 

@@ -6,7 +6,7 @@ asked again in each pass, and a voter is taken out of service only on the answer
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
@@ -64,11 +64,16 @@ def counts(context: PlanningContext, member: Member) -> bool:
     return member.name in recorded(context) and is_asked(member) and not is_denied
 
 
-def is_joining(context: PlanningContext, member: Member) -> bool:
-    """Whether a new VM runs and may still be admitted in time."""
+def joins_by(context: PlanningContext, member: Member) -> datetime:
+    """Return until when other voters wait for the admission of a VM; now if its age is unknown."""
     created = member.instance.created_at
     deadline = timedelta(minutes=context.fleet.update.progress_deadline_minutes)
-    is_young = created is not None and context.now < created + deadline
+    return created + deadline if created else context.now
+
+
+def is_joining(context: PlanningContext, member: Member) -> bool:
+    """Whether a new VM runs and may still be admitted in time."""
+    is_young = context.now < joins_by(context, member)
     is_leaving = (
         member.name in context.disruption_records
         and not context.disruption_records[member.name].waits

@@ -1,6 +1,6 @@
 """How many VMs an edit of the spec takes from a fleet, however long that takes and whichever VMs these will be.
 
-Locks, holds, jobs and drains only delay the removal. If they made it smaller, a large one would pass in small parts.
+Locks, holds, jobs, drains and lost tags only delay the removal. If they made it smaller, a large one would pass in small parts.
 """
 
 from __future__ import annotations
@@ -46,9 +46,16 @@ def requested_removal(context: PlanningContext) -> int:
 
 @once_per_context
 def awaited(context: PlanningContext) -> Counter[str]:
-    """Count the VMs that pools lack, and get only because their count does not follow an edit yet. The edit removes them again."""
-    pools = (pool for pool in context.fleet.pools if pool.count > pool.wanted.left)
-    return Counter({pool.name: pool.count for pool in pools}) - _existing(context)
+    """Count the VMs that shrinking pools are still to get, and that the edit removes again.
+
+    They are created because the count does not follow the edit yet, or they exist and get their tags back.
+    """
+    existing, found = _existing(context), Counter[str]()
+    for pool in context.fleet.pools:
+        if max(pool.count, existing[pool.name]) > pool.wanted.left:
+            untagged = context.members_of(pool, context.unclaimed)
+            found[pool.name] = max(pool.count - existing[pool.name], len(untagged))
+    return found
 
 
 @once_per_context

@@ -51,7 +51,8 @@ def with_baseline(context: PlanningContext, pool: Pool, progress: Progress) -> P
     # A restart that has reached all other VMs was not meant for those that join now.
     own = (member for member in context.observed.managed if not member.adopted)
     is_restarting = any((serial_of(member.name) or 0) < progress.oldest for member in own)
-    oldest = progress.oldest if is_restarting else 0
+    is_trying_version = progress.is_followed and progress.state is State.ROLLING
+    oldest = progress.oldest if is_restarting or is_trying_version else 0
     return replace(progress, baseline=_digest(recorded.template), oldest=oldest)
 
 

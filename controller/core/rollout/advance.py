@@ -13,7 +13,15 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
 from controller.core.protection import limits
-from controller.core.rollout import edits, failures, in_place, members, steps, versions
+from controller.core.rollout import (
+    edits,
+    failures,
+    in_place,
+    members,
+    skipped_sizes,
+    steps,
+    versions,
+)
 from controller.core.rollout.followed_images import after_versions, without_following
 from controller.core.rollout.followed_images import new_tag_value as images_value
 from controller.core.rollout.progress import (
@@ -136,13 +144,17 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    progress = skipped_sizes.without_resized(context, pool, progress)
     progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
     progress = steps.after_edit_of_steps(context, pool, progress)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
-        if progress.is_new and not progress.is_followed:
-            return replace(ended, state=State.ROLLING, step=0, is_new=True)
+        if progress.is_new or progress.is_followed:
+            oldest = progress.oldest if progress.is_followed else 0
+            return replace(
+                ended, state=State.ROLLING, step=0, is_new=progress.is_new, oldest=oldest
+            )
         return replace(ended, step=len(context.fleet.update.steps) + 1)
     progress = failures.after_template_is_found(context, progress)
     if progress.pause:
@@ -152,7 +164,10 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         return progress
     if steps.is_held(context, pool, progress):
         return replace(progress, serving_since=None)
-    return steps.after_steps(context, pool, progress)
+    following = steps.after_steps(context, pool, progress)
+    if following.state is State.DONE:
+        following = replace(following, skipped=skipped_sizes.at_end(context, pool, progress))
+    return following
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

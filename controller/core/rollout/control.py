@@ -159,4 +159,5 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         before=edits.older_below(context, pool, progress),
         edit=edits.next_edit(advance.advance(context)),
         baseline=progress.baseline,
+        skipped=progress.skipped,
     )

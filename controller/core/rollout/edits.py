@@ -82,7 +82,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         undone = replace(started, target=started.good, image=started.good_image, first=first)
         return replace(undone, step=passed, is_new=False)
     is_settled = before.state in {State.IDLE, State.DONE} or not started.is_new
-    has_proof = any(not member.adopted for member in members.active(context, pool))
+    own = (vm for vm in members.active(context, pool) if vm.owned and not vm.adopted)
+    has_proof = any(not started.is_new or members.is_healthy(context, member) for member in own)
     if is_settled and has_proof and not members.outdated(context, pool, started):
         return replace(started, state=State.DONE, step=passed, is_new=False)
     return started
@@ -127,7 +128,9 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         created_from(pool.template, proven.template.fingerprint)
         if proven
         else any(
-            members.is_updated(pool, one) and not _is_on_trial(one, before, good) for one in present
+            members.is_updated(pool, member) and not _is_on_trial(member, before, good)
+            for member in present
+            if members.is_healthy(context, member)
         )
     )
     is_restarting = (
@@ -154,6 +157,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         before=older_below(context, pool, before),
         edit=edit,
         baseline=before.baseline,
+        skipped=before.skipped,
     )
 
 
@@ -171,7 +175,10 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
 
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return the serial number below which VMs can have a template that no rollout has given them."""
-    if not any(one.template is None and not one.adopted for one in members.active(context, pool)):
+    own = (member for member in members.active(context, pool) if not member.adopted)
+    # The rollout of an edit is for all VMs, also for those that it had to skip.
+    was_for_all = progress.state is State.DONE and progress.good != progress.target
+    if was_for_all or not any(member.template is None for member in own):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before
 
@@ -220,14 +227,15 @@ def _of_former_name(
     own = [member for member in context.observed.managed if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(member.pool or "") for member in own)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
-    # A crash may have come after the VMs got the new name, and before the scale set did.
-    in_use = {
-        *(key_of_pool(other.name) for other in context.fleet.pools),
-        *(key_of_pool(member.pool or "") for member in context.observed.managed),
-    }
+    in_spec = {key_of_pool(other.name) for other in context.fleet.pools}
+    with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
+    removed = [entry for entry in known.values() if entry.key not in in_spec]
     # VMs that have lost their tags will come back with the former name.
-    has_vms = own or context.unclaimed
-    former += [known[key] for key in known if has_vms and key not in in_use]
+    if own or context.unclaimed:
+        former += [entry for entry in removed if entry.key not in with_vms]
+    # A crash may have come after some VMs got the new name, and before the others and the scale set did.
+    if any(member.pool == pool.name and not member.adopted for member in own):
+        former += removed
     version, origin = versions.version_of(pool), _origin(pool.template.document)
     unedited = [progress for progress in former if versions.has_digest(version, progress.target)]
     shown = {_origin(member.instance.document or {}) for member in own} - {""}

@@ -260,4 +260,5 @@ def rolled_back(context: PlanningContext, progress: Progress) -> Progress:
         failed=0,
         counted=(),
         is_new=False,
+        skipped=() if progress.state is State.DONE else progress.skipped,
     )

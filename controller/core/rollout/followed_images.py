@@ -114,7 +114,8 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:
-    is_empty = not members.active(context, pool)
+    is_empty = all(member.adopted for member in members.active(context, pool))
+    is_empty = is_empty and not members.outdated(context, pool, progress)
     is_own = progress.is_followed and progress.state is not State.DONE
     has_not_begun = (
         is_own
@@ -143,7 +144,7 @@ def _chosen_again(context: PlanningContext, pool: Pool, progress: Progress, edit
         return _ended(context, progress)
     if version == progress.image:
         return progress
-    return replace(progress, image=version, edit=edit)
+    return _started(context, pool, progress, version, edit)
 
 
 def _without_skipped(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
@@ -169,6 +170,7 @@ def _ended(context: PlanningContext, progress: Progress) -> Progress:
         before=progress.before,
         edit=progress.edit,
         baseline=progress.baseline,
+        skipped=progress.skipped,
     )
 
 
@@ -195,7 +197,14 @@ def _due(context: PlanningContext, pool: Pool, present: str) -> str:
     ]
     if waves and waves.overview:
         overview, wave = waves.overview, waves.policy.wave_of(context.fleet.labels)
-        aged.sort(key=lambda one: overview.image_obstacle(wave, one.image, one.version) is not None)
+        # Without VMs, a version that has had its turn gives way to a later one. Going back to it would never end.
+        has_vms = any(not member.adopted for member in members.active(context, pool))
+        aged.sort(
+            key=lambda one: (
+                (one.result is Result.PROVEN and not has_vms)
+                or overview.image_obstacle(wave, one.image, one.version) is not None
+            )
+        )
     return aged[0].version if aged else ""
 
 
@@ -203,20 +212,22 @@ def _started(
     context: PlanningContext, pool: Pool, progress: Progress, version: str, edit: int
 ) -> Progress:
     following = context.open_serials.serials.next
-    is_rollback = progress.state is State.ROLLED_BACK
+    is_proven = progress.state in {State.IDLE, State.DONE}
     return Progress(
         key=progress.key,
         target=progress.target,
         state=State.ROLLING,
+        pause=None if progress.has_failed else progress.pause,
         good=progress.target,
         first=following,
         oldest=following,
         image=version,
-        good_image=progress.good_image if is_rollback else progress.image,
+        good_image=progress.image if is_proven else progress.good_image,
         is_followed=True,
         before=edits.older_below(context, pool, progress),
         edit=edit,
         baseline=progress.baseline,
+        skipped=progress.skipped,
     )
 
 
@@ -237,14 +248,7 @@ def _with_results(
 ) -> list[Entry]:
     image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
     results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
-    is_settled = all(
-        one.state in {State.IDLE, State.DONE}
-        or (
-            members.has_no_place(context, pool, one)
-            and not (is_switched_off(context, pool) or wave_turn.is_waiting(context, one))
-        )
-        for pool, one in zip(pools, own, strict=True)
-    )
+    is_settled = all(_is_settled(context, pool, progress[pool.name]) for pool in pools)
     lowest = min((one.image for one in own if one.image), key=order, default="")
     if is_settled and lowest:
         results.setdefault(lowest, Result.PROVEN)
@@ -259,6 +263,17 @@ def _with_results(
         if one.result is not Result.SEEN or order(one.version) > passed
     )
     return image_history.of_image(kept, image)
+
+
+def _is_settled(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a pool has tried its version, or has no VM to try it on. The first one had no rollout, so a VM must serve."""
+    if progress.state is State.DONE:
+        return True
+    serving = (vm for vm in members.active(context, pool) if members.is_healthy(context, vm))
+    if progress.state is State.IDLE and any(serving):
+        return True
+    is_waiting = is_switched_off(context, pool) or wave_turn.is_waiting(context, progress)
+    return members.has_no_place(context, pool, progress) and not is_waiting
 
 
 def _trimmed(context: PlanningContext, entries: Sequence[Entry]) -> list[Entry]:

@@ -47,6 +47,8 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
         return Action.REPLACE
     if member.adopted or created_from(wanted.template, member.fingerprint):
         return Action.REPLACE
+    if members.has_bad_image(context, pool, progress, member):
+        return Action.REPLACE
     key = (action_for, id(wanted.template), pool.name, member.fingerprint, member.instance.size)
     is_possible = context.cached(key, lambda facts: _is_possible(facts, wanted, member))
     # Extensions need a running VM.
@@ -57,10 +59,9 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
 
 def _is_possible(context: PlanningContext, wanted: PoolVersion, member: Member) -> bool:
     had = _templates_of(context, member)
-    has_size = member.instance.size.lower() in {one.name.lower() for one in wanted.sizes}
     fits = len(_changing_to(member, wanted.template)) <= VALUE_LIMIT
     return (
-        has_size
+        members.has_size(wanted, member)
         and fits
         and bool(had)
         and all(_fixed(one) == _fixed(wanted.template) for one in had)

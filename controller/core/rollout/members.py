@@ -6,11 +6,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
+from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import created_from
-from controller.core.rollout import adopted, versions
+from controller.core.model.tags import IMAGES, created_from
+from controller.core.rollout import adopted, image_history, versions
 from controller.core.rollout.progress import State
+from controller.spec.values import Direction
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -31,9 +33,9 @@ def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) ->
     is_old = oldest > 0 and (serial_of(member.name) or 0) < oldest
     if member.adopted or member.fingerprint is None or is_old:
         return is_old and not member.adopted
-    size, template = member.instance.size.lower(), version.template
-    if not any(one.name.lower() == size for one in version.sizes):
+    if not has_size(version, member):
         return True
+    template = version.template
     if created_from(template, member.fingerprint):
         return False
     if member.template and member.template.fingerprint == template.fingerprint:
@@ -42,6 +44,12 @@ def is_outdated(version: Pool | PoolVersion, member: Member, oldest: int = 0) ->
         one.partition(":")[0] for one in (template.fingerprint, *template.earlier_fingerprints)
     }
     return member.fingerprint.partition(":")[0] in known
+
+
+def has_size(version: Pool | PoolVersion, member: Member) -> bool:
+    """Whether the size of a VM is listed."""
+    size = member.instance.size.lower()
+    return any(one.name.lower() == size for one in version.sizes)
 
 
 def is_updated(version: Pool | PoolVersion, member: Member, oldest: int = 0) -> bool:
@@ -93,10 +101,14 @@ def are_all_adopted(context: PlanningContext, pool: Pool) -> bool:
 def has_no_place(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether a rollout has to wait for its first VM: the pool wants none, or is full of adopted VMs that stay.
 
-    It is shown as done and holds nothing up, but its template stays unproven.
+    It is shown as done and holds nothing up, but its template stays unproven. VMs that a cost limit withholds, or that a
+    migration has yet to create, are wanted.
     """
-    is_full = are_all_adopted(context, pool) and len(active(context, pool)) >= pool.count
-    return not pool.wanted.desired or (is_full and not outdated(context, pool, progress))
+    migration = context.fleet.migration
+    is_growing = migration is not None and migration.direction is Direction.FORWARD
+    wanted = pool.wanted.total if is_growing else pool.wanted.desired
+    is_full = are_all_adopted(context, pool) and len(active(context, pool)) >= wanted
+    return not wanted or (is_full and not outdated(context, pool, progress))
 
 
 def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:
@@ -106,13 +118,16 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
         wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
         if wanted is None:
             return [
-                member for member in members if is_updated(pool, member) or _is_half_changed(member)
+                member for member in members if is_updated(pool, member) or is_half_changed(member)
             ]
         differing = (
             member
             for member in members
             if member.owned
-            and (is_outdated(wanted, member, progress.oldest) or _has_other_image(member, progress))
+            and (
+                is_outdated(wanted, member, progress.oldest)
+                or _has_other_image(facts, pool, progress, member)
+            )
         )
         return [
             *adopted.judge(facts.fleet, pool, progress, members).outdated,
@@ -122,23 +137,55 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
     return context.cached((outdated, *identity(pool, progress)), find)
 
 
-def _is_half_changed(member: Member) -> bool:
+def is_half_changed(member: Member) -> bool:
     """Whether a change in place, or its rollback, has begun on a VM and has not ended."""
     return versions.CHANGING in (member.fingerprint or "")
 
 
-def _has_other_image(member: Member, progress: Progress) -> bool:
+def _has_other_image(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether a VM has the version that the rollout or rollback leaves, or one that has failed and whose rollback was cut short."""
+    version = member.instance.image_version or ""
     unwanted = progress.image if progress.state is State.ROLLED_BACK else progress.good_image
-    return (
-        progress.changes_image and not member.adopted and member.instance.image_version == unwanted
+    if progress.changes_image and not member.adopted and version == unwanted:
+        return True
+    if not _has_abandoned_image(context, progress, member):
+        return False
+    history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    entries = image_history.of_image(history, image_history.image_id(pool.template))
+    return image_history.has_failed(entries, version)
+
+
+def _has_abandoned_image(context: PlanningContext, progress: Progress, member: Member) -> bool:
+    """Whether a VM has a later version of a followed image than new VMs get, from a rollout that another one has ended."""
+    wanted = progress.good_image if progress.state is State.ROLLED_BACK else progress.image
+    if not (context.fleet.update.image and wanted) or member.adopted:
+        return False
+    is_later = image_history.order(member.instance.image_version or "") > image_history.order(
+        wanted
     )
+    return is_later and not was_created(member, progress)
+
+
+def has_bad_image(context: PlanningContext, pool: Pool, progress: Progress, member: Member) -> bool:
+    """Whether a change in place would leave a VM with a version that it must not keep, or that may be why it does not serve."""
+    is_suspect = (
+        _has_abandoned_image(context, progress, member)
+        and context.health[member.name] is not Answer.YES
+        and may_have_broken_template(member, context.now)
+        and not is_half_changed(member)
+    )
+    return is_suspect or _has_other_image(context, pool, progress, member)
 
 
 def _is_only_reported(
     context: PlanningContext, pool: Pool, progress: Progress, member: Member
 ) -> bool:
     """Whether no edit has caused the difference of a VM: a person has resized it, or it is from before the rollout that is undone."""
-    if (serial_of(member.name) or 0) < progress.oldest or _has_other_image(member, progress):
+    serial = serial_of(member.name) or 0
+    is_due = serial < progress.oldest or progress.has_skipped(serial)
+    if is_due or _has_other_image(context, pool, progress, member):
         return False
     is_rollback = progress.state is State.ROLLED_BACK
     wanted = wanted_version(context, pool, progress)
@@ -148,15 +195,9 @@ def _is_only_reported(
             is_revert = progress.good == progress.target and not progress.oldest
             return is_revert and not was_created(member, progress)
         before = pool if is_rollback else good_version(context, progress)
-        return (
-            before is None
-            or was_created(member, progress)
-            or member.instance.size.lower() not in {one.name.lower() for one in before.sizes}
-        )
+        return before is None or was_created(member, progress) or not has_size(before, member)
     is_return = is_rollback or progress.good == progress.target
-    is_older = (serial_of(member.name) or 0) < progress.before and versions.CHANGING not in (
-        member.fingerprint or ""
-    )
+    is_older = serial < progress.before and not is_half_changed(member)
     return is_return and is_older and member.template is None
 
 
@@ -170,7 +211,7 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
             for member in active(facts, pool)
             if wanted
             and is_updated(wanted, member, progress.oldest)
-            and not _has_other_image(member, progress)
+            and not _has_other_image(facts, pool, progress, member)
         ]
 
     return context.cached((updated, *identity(pool, progress)), find)
@@ -202,7 +243,8 @@ def may_have_broken_template(member: Member, now: datetime) -> bool:
 def identity(pool: Pool, progress: Progress) -> tuple[object, ...]:
     """Return what decides which VMs are outdated, as a key for cached results."""
     images = progress.image, progress.good_image, progress.changes_image
-    return pool.name, progress.oldest, progress.state, progress.good, progress.baseline, *images
+    serials = progress.oldest, progress.skipped
+    return pool.name, progress.state, progress.good, progress.baseline, *serials, *images
 
 
 if not TYPE_CHECKING:  # a type checker would accept any name

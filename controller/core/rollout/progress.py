@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from controller.core.model.reasons import Blocked
 
 MAX_COUNTED = 8
-"""How many serial numbers of failed VMs are stored."""
+"""How many serial numbers of failed VMs, and ranges of skipped ones, are stored."""
 
 IMAGE_VERSION = r"[0-9A-Za-z._-]{1,40}"
 _ENTRY = re.compile(
@@ -41,6 +41,7 @@ _FIELDS = {
     "b": r"\d{1,8}",
     "e": r"\d{1,8}",
     "x": r"\d{1,6}(?:,\d{1,8})*",
+    "k": r"\d{1,8}-\d{1,8}(?:,\d{1,8}-\d{1,8})*",
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
     "n": "",
@@ -102,6 +103,7 @@ class Progress:
         is_followed: A new version of the image has started it, not a person.
         is_pause_assumed: Nobody is known to have asked for the pause: a request may have been lost with the tags.
         baseline: Identifies the template that adopted VMs are taken to have; empty if none takes part.
+        skipped: The serial numbers of VMs that still have a size which a finished rollout had to leave, and of VMs that are gone.
         waits: Why it may not begin before other fleets are done. This is not stored.
     """
 
@@ -127,6 +129,7 @@ class Progress:
     waits: Blocked | None = None
     baseline: str = ""
     is_pause_assumed: bool = False
+    skipped: tuple[range, ...] = ()
 
     @property
     def text(self) -> str:
@@ -143,6 +146,7 @@ class Progress:
             "h": self.steps,
             "a": self.baseline,
             "x": ",".join(map(str, failures)),
+            "k": ",".join(f"{serials[0]}-{serials[-1]}" for serials in self.skipped),
             "v": self.image,
             "w": self.good_image,
         }
@@ -150,6 +154,10 @@ class Progress:
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
+
+    def has_skipped(self, serial: int) -> bool:
+        """Whether a finished rollout had to leave the size of the VM with this serial number."""
+        return any(serial in serials for serials in self.skipped)
 
     @property
     def changes_image(self) -> bool:
@@ -205,6 +213,8 @@ def _progress(entry: re.Match[str]) -> Progress:
         if text[0] in _FIELDS and re.fullmatch(_FIELDS[text[0]], text[1:])
     }
     failed, *counted = map(int, more.get("x", "0").split(","))
+    ends = re.findall(r"(\d+)-(\d+)", more.get("k", ""))
+    ranges = (range(int(first), int(last) + 1) for first, last in ends)
     return Progress(
         key=entry["key"],
         target=entry["target"],
@@ -227,6 +237,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         is_followed="i" in more,
         baseline=more.get("a", ""),
         is_pause_assumed="l" in more,
+        skipped=tuple(filter(None, ranges)),
     )
 
 

@@ -29,7 +29,6 @@ from controller.core.rollout import (
 from controller.core.rollout.expected_end import expected_end
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
-from controller.core.rollout.wave_overview import has_no_end
 from controller.core.scaling.kept_workers import is_switched_off
 from controller.spec.values import Process
 
@@ -216,9 +215,11 @@ def _rollout(
         return replace(found, held=found.is_rolled_back)
     if stop := _stop(context, progress):
         is_failure = progress.pause not in {None, Pause.ASKED}
-        return replace(found, waits=stop[0], until=stop[1], held=not is_failure, stuck=is_failure)
+        # In a pool that wants no VMs, the scale-in takes those that the rollout could not change.
+        is_stuck = is_failure and pool.wanted.desired > 0
+        return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
-        return replace(found, waits=waits.detail, until=waits.until, stuck=has_no_end(waits))
+        return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
     skipped = steps.skipped(context, pool, progress)
     is_baking = found.proving or (
         steps.present_step(context.fleet, progress) and not steps.is_held(context, pool, progress)
@@ -309,15 +310,14 @@ def _running(
     if broken := not_serving(context, pool, progress):
         # Without a time, the failure is not counted, or the VM is not replaced.
         is_late = broken.until is None or broken.until <= context.now
-        is_stuck = is_late and not _is_moving(context, draft)
         return replace(
-            found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_stuck
+            found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_late
         )
     if starting := _starting(context, pool, progress):
         return replace(found, waits=starting[0], until=starting[1])
     if baking := _baking(context, pool, progress):
         return replace(found, waits=baking[0], until=baking[1])
-    return _waiting(found, context, own, draft)
+    return _waiting(found, own, draft)
 
 
 def _starting(
@@ -328,7 +328,12 @@ def _starting(
             return f"{one.name} is being created", None
     for one in members.updated(context, pool, progress):
         if context.health[one.name] is Answer.UNKNOWN and members.is_new(one, progress):
-            until = failures.failing(context, pool, progress).get(one.name)
+            found = context.availability[one.name]
+            # Otherwise it never counts as failed.
+            has_deadline = found.since or found.is_starting
+            until = (
+                failures.failing(context, pool, progress).get(one.name) if has_deadline else None
+            )
             which = "earlier" if progress.state is State.ROLLED_BACK else "new"
             return (
                 f"{one.name} has the {which} template, and it is unknown whether it serves",
@@ -352,9 +357,7 @@ def _baking(
     )
 
 
-def _waiting(
-    found: PoolRollout, context: PlanningContext, own: Sequence[Disruption], draft: PlanDraft
-) -> PoolRollout:
+def _waiting(found: PoolRollout, own: Sequence[Disruption], draft: PlanDraft) -> PoolRollout:
     """Add what the VM waits for that has come furthest. If that is a new VM, say why it cannot be created."""
     waiting = [(one, one.waits) for one in own if one.waits and not one.waits.instance]
     waiting.sort(
@@ -373,7 +376,7 @@ def _waiting(
         return replace(found, waits=uncreated.detail, until=uncreated.until)
     if not waiting:
         other = next((one.waits for one in own if one.waits), None)
-        is_stuck = any(one.needs_person for one in own) and not _is_moving(context, draft)
+        is_stuck = any(one.needs_person for one in own)
         if other is None:
             return found
         return replace(found, waits=other.detail, until=other.until, stuck=is_stuck)
@@ -383,18 +386,17 @@ def _waiting(
         one.waits and one.waits.reason is Prevented.PER_HOUR for one in draft.disruptions
     )
     outage_lasts = waits.reason in OUTAGES and not is_paced
-    is_stuck = (first.needs_person or outage_lasts) and not _is_moving(context, draft)
+    is_stuck = first.needs_person or outage_lasts
     subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
     return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
 
 
-def _is_moving(context: PlanningContext, draft: PlanDraft) -> bool:
-    return bool(
-        draft.steps
-        or context.by_phase.creating
-        or context.by_phase.deleting
-        or draft.disruption_tag is not None
-    )
+def without_stuck(context: PlanningContext, plan: Plan) -> Plan:
+    """Return a plan whose work goes on. Only a pause or another fleet keeps one of its rollouts stuck."""
+    progress = advance.advance(context) if plan.rollouts else {}
+    stopped = {name for name, one in progress.items() if one.pause or one.waits}
+    rollouts = (replace(one, stuck=one.stuck and one.pool in stopped) for one in plan.rollouts)
+    return replace(plan, rollouts=tuple(rollouts))
 
 
 def describe_changes(before: PoolVersion, after: PoolVersion) -> tuple[str, ...]:

@@ -24,6 +24,7 @@ from controller.spec.values import Process
 
 if TYPE_CHECKING:
     from collections.abc import Collection
+    from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -75,23 +76,33 @@ def missing_template(context: PlanningContext, pool: Pool) -> Blocked | None:
     progress = advance.advance(context).get(pool.name)
     if progress is None or not _is_withheld(progress) or _earlier(context, progress):
         return None
-    if progress.waits is wave_turn.CHECKING and not progress.has_failed:
-        return replace(progress.waits, until=tag_values.next_minute(context.now) + _CHECK_TIME)
     is_known = members.good_version(context, progress) is not None
     lack = "has an image that no longer exists" if is_known else _why_unknown(context)
+    lack = f"the earlier template {lack}" if progress.good else "no template is proven yet"
     other = (
         "has failed or was undone; undo the edit in the spec"
         if progress.has_failed
         else f"waits for other fleets; undo the edit, or run {suggest('rollout promote', context.fleet.title)}"
     )
-    words = f"the earlier template {lack}, and that of the spec {other}"
-    return Blocked(Prevented.TEMPLATE_UNKNOWN, words)
+    words = f"{lack}, and that of the spec {other}"
+    return Blocked(Prevented.TEMPLATE_UNKNOWN, words, until=_next_turn(context, progress))
+
+
+def _next_turn(context: PlanningContext, progress: Progress) -> datetime | None:
+    """Return when a rollout that waits may have its turn; None if it does not wait, or a person has to act first."""
+    waits = progress.waits
+    if waits is None or progress.pause:
+        return None
+    return tag_values.next_minute(context.now) + _CHECK_TIME if waits.passes else waits.until
 
 
 def _is_withheld(progress: Progress) -> bool:
     """Whether no new VM may get the template of the spec."""
     if progress.state is State.ROLLED_BACK:
         return True
+    if not progress.good:
+        # There is no other template, so only a wave, which has to prove this one, is worth a missing VM.
+        return progress.waits is not None and progress.waits.reason is Prevented.WAVE
     return progress.has_earlier and (progress.has_failed or progress.waits is not None)
 
 

@@ -253,9 +253,9 @@ def _count_unread(context: PlanningContext, pool: Pool, progress: Progress) -> i
 
 
 def _has_unhealthy(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a VM that has served since the bake time began is unhealthy, so that the time starts again."""
-    since, down = progress.serving_since, backend_health.failing_probe(context)
-    return since is not None and any(
+    """Whether a VM that is older than the bake time is unhealthy, so that the time starts when it has recovered."""
+    since, down = progress.serving_since or context.now, backend_health.failing_probe(context)
+    return any(
         context.health[one.name] is not Answer.YES
         and (one.name in down or classify(one.instance, context.now) in _BROKEN)
         and members.is_new(one, progress)

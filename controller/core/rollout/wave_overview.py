@@ -41,6 +41,7 @@ _FROZEN, _SUSPENDED = "frozen", "suspended"
 _ROLLING, _WAITING = "rolling out", "not started"
 _DEALLOCATED = "no VM runs to try it"
 _UNUSED = "no VM runs to try it, and no schedule starts one"
+"""Only load or a person can start such a fleet. It matches its spec, so the fleets that wait for it are the stalled ones."""
 _ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _UNUSED, _DEALLOCATED, _ROLLING, _WAITING)
 
 
@@ -48,7 +49,7 @@ _ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _UNUSED, _DEALLOCATED, _ROLLING
 class FleetRolloutState:
     """One fleet. ``unfinished`` says why its wave is not complete; empty if that does not depend on it.
 
-    ``asleep`` says why its rollouts have no VM to work on; empty if they have.
+    ``halt`` says why its rollouts cannot go on, or have no VM to work on; empty if they can.
     """
 
     fleet: Fleet
@@ -57,7 +58,12 @@ class FleetRolloutState:
     tags: Mapping[str, str] | None
     record: Record | None = None
     progress: Mapping[str, Progress] = field(default_factory=dict)
-    asleep: str = ""
+    halt: str = ""
+
+    def goes_on(self, why: str) -> bool:
+        """Whether the fleet ends a wait of this kind without a person."""
+        is_paused = any(progress.pause for progress in self.progress.values())
+        return why in {_ROLLING, _WAITING, _DEALLOCATED} and not is_paused
 
 
 @dataclass(frozen=True)
@@ -109,9 +115,17 @@ class Overview:
             f"waiting longer: {ahead}" if ahead else "",
         )
         words = "; ".join(filter(None, parts))
-        if len(unused) >= limit:
+        if stalls := len(unused) >= limit:
             words = f"{_UNUSED}: {_some(unused)}"
-        return Blocked(Prevented.FLEETS_ROLLING, f"maxFleetsRolling is {limit} ({words})")
+        words = f"maxFleetsRolling is {limit} ({words})"
+        return Blocked(Prevented.FLEETS_ROLLING, words, stalls=stalls, passes=self._halted < limit)
+
+    @cached_property
+    def _halted(self) -> int:
+        """How many fleets count as rolling until a person acts."""
+        rolling = set(self._counted[0])
+        counted = (state for state in self.fleet_states if state.fleet.title in rolling)
+        return sum(not state.goes_on(state.unfinished) for state in counted)
 
     @cached_property
     def _counted(self) -> tuple[list[str], list[str]]:
@@ -162,17 +176,14 @@ class Overview:
         name = self.policy.name_of(wave)
         groups = {why: [state.fleet.title for state, its in states if its == why] for why in _ORDER}
         if parts := [f"{why}: {_some(names)}" for why, names in groups.items() if names]:
-            return Blocked(Prevented.WAVE, f"{name} has not completed {what} ({'; '.join(parts)})")
+            words = f"{name} has not completed {what} ({'; '.join(parts)})"
+            passes = all(state.goes_on(why) for state, why in states if why)
+            return Blocked(Prevented.WAVE, words, stalls=bool(groups[_UNUSED]), passes=passes)
         last, bake = max(ends, default=None), self.policy.bake_of(wave)
         if last is None or not bake or last + bake <= self.read_at:
             return None
         words = f"{name} has completed {what} and is in its bake time"
         return Blocked(Prevented.WAVE, words, until=last + bake)
-
-
-def has_no_end(obstacle: Blocked) -> bool:
-    """Whether a fleet waits for another one that only load or a person can start. That one matches its spec, and is not stalled."""
-    return _UNUSED in obstacle.detail
 
 
 def _some(names: list[str]) -> str:
@@ -186,12 +197,16 @@ def takes_part(fleet: Fleet) -> bool:
 
 
 def is_edited(fleet: Fleet, progress: Mapping[str, Progress]) -> bool:
-    """Whether a pool has another template or other sizes than its scale set records."""
-    return any(
-        not versions.has_digest(versions.version_of(pool), known.target)
-        for pool in fleet.pools
-        if (known := progress.get(key_of_pool(pool.name)))
-    )
+    """Whether a pool has another template or other sizes than its scale set records. A new pool may be a renamed one."""
+    pools = {key_of_pool(pool.name): pool for pool in fleet.pools}
+    removed = [entry for key, entry in progress.items() if key not in pools]
+    for key, pool in pools.items():
+        # A new pool that wants no VM may stay without an entry.
+        entries = [progress[key]] if key in progress else removed * bool(pool.count)
+        version = versions.version_of(pool)
+        if entries and not any(versions.has_digest(version, entry.target) for entry in entries):
+            return True
+    return False
 
 
 def build_overview(
@@ -214,12 +229,20 @@ def _fleet_state(
         return FleetRolloutState(fleet, wave, _UNREAD, None)
     fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
-    why, asleep = _unfinished(fleet, record, progress), _asleep(fleet, tags, progress, now)
+    why, halt = _unfinished(fleet, record, progress), _halt(fleet, tags, progress, now)
     if why in {_ROLLING, _WAITING}:
-        why = _SUSPENDED if fleet.suspended else asleep or why
+        why = halt or why
     # The edit that the others have got may be in the spec that is not accepted.
     why = why or _FROZEN * fleet.is_frozen
-    return FleetRolloutState(fleet, wave, why, tags, record, progress, asleep)
+    return FleetRolloutState(fleet, wave, why, tags, record, progress, halt)
+
+
+def _halt(
+    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress], now: datetime
+) -> str:
+    if fleet.suspended:
+        return _SUSPENDED
+    return _FROZEN if fleet.is_frozen else _asleep(fleet, tags, progress, now)
 
 
 def _asleep(
@@ -263,11 +286,11 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:
-    """Whether a fleet follows an image. A pool that never had a VM has no version to follow from."""
+    """Whether a fleet follows an image. Only the entry of a pool can show that it never had a version to follow from."""
     return state.fleet.update.image is not None and any(
         image_history.image_id(pool.template) == image
         for pool in state.fleet.pools
-        if state.tags is None or ((its := state.progress.get(key_of_pool(pool.name))) and its.image)
+        if (entry := state.progress.get(key_of_pool(pool.name))) is None or entry.image
     )
 
 
@@ -288,4 +311,4 @@ def _proof(
     if end:
         return "", end
     is_rolling = own and state.record and state.record.is_rolling
-    return state.asleep or (_ROLLING if is_rolling else _WAITING), None
+    return state.halt or (_ROLLING if is_rolling else _WAITING), None

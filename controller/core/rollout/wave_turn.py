@@ -32,7 +32,9 @@ if TYPE_CHECKING:
 WRITE_TIME = timedelta(seconds=30)
 """How long after the time in its record another fleet may still be writing it."""
 
-CHECKING = Blocked(Prevented.WAVE, "it starts when the rollouts of the other fleets were checked")
+CHECKING = Blocked(
+    Prevented.WAVE, "it starts when the rollouts of the other fleets were checked", passes=True
+)
 _UNCONFIGURED = Blocked(
     Prevented.WAVE,
     "it waits for other fleets; the config file of this command has no waves or maxFleetsRolling",

@@ -12,12 +12,14 @@ from controller.spec.values import Action
 from providers.base import LockLevel
 from providers.operations import SingleDelete
 from providers.simulated.world.companions import FailedProbe
+from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, CONSENT, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import OLD, vm
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
 
@@ -51,6 +53,16 @@ def test_no_replicas_take_no_old_vm(*, has_begun: bool) -> None:
     fleet.run(20)
     assert (len(fleet.old_serving), fleet.old_requests) == (4, [])
     assert "the fleet has no replicas" in fleet.said
+
+
+def test_override_of_zero_is_named() -> None:
+    """If an override leaves no VM that could replace the old ones, the remedy is to cancel it."""
+    fleet = MigratingFleet(2)
+    fleet.one_pass()
+    fleet.least = 0
+    ScalingFleet.scale(fleet, 0)
+    fleet.run(10)
+    assert (fleet.stalled, "cancel the override" in fleet.said) == ("OldSet", True)
 
 
 def test_only_old_vm_gets_a_successor() -> None:
@@ -116,6 +128,21 @@ def test_way_back_replaces_needed_vms(deleted: str, needed: int) -> None:
         "OldSet",
         "Back",
     )
+
+
+def test_way_back_passes_a_failed_start() -> None:
+    """An old VM that finds no host is reported and tried again later, and the others are started meanwhile."""
+    fleet = MigratingFleet(2)
+    fleet.converge()
+    fleet.scenario(capacity=(CapacityLimit(0, fleet.region.vm("legacy_0").zone),))
+    fleet.edit(migration="Back")
+    fleet.run(15)
+    assert fleet.old_names("start") == ["legacy_0", "legacy_1"]
+    assert (len(fleet.serving), fleet.waits) == (1, {"RequestRefused"})
+    fleet.scenario(capacity=())
+    fleet.skip(60)
+    fleet.converge(15)
+    assert (len(fleet.old_serving), fleet.vms) == (2, {})
 
 
 def test_undone_migration_keeps_the_earlier_vms() -> None:

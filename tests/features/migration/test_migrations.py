@@ -81,16 +81,21 @@ def test_broken_template_costs_no_old_vm() -> None:
 
 
 def test_way_back_waits_for_old_vms() -> None:
-    """A new VM stays for an old one that does not serve again, and a VM that was off before is not started."""
+    """A new VM stays for an old one that does not serve again, which stalls the fleet in the end; one that was off stays off."""
     fleet = MigratingFleet(4, replicas=3)
     fleet.owner.send("POST", f"{UNIFORM}/virtualMachines/3/deallocate")
     fleet.owner.settle()
     fleet.converge()
     fleet.region.make_unhealthy("legacy_0")
     fleet.edit(migration="Back")
-    fleet.run(40)
+    fleet.until(lambda: len(fleet.serving) == 1)
+    assert fleet.stalled is None
+    fleet.run(30)
     assert (len(fleet.serving), fleet.old_on) == (1, {"legacy_0", "legacy_1", "legacy_2"})
-    assert not fleet.last.converged
+    assert (fleet.stalled, "legacy_0 of the old set does not serve" in fleet.said) == (
+        "OldSet",
+        True,
+    )
 
 
 def test_old_set_is_deleted() -> None:
@@ -124,6 +129,21 @@ def test_hooks_and_pause() -> None:
     fleet.edit(migration=None)
     fleet.converge()
     assert fleet.old_on == set()
+
+
+def test_drain_keeps_its_id() -> None:
+    """If a process dies after the first call of a drain hook, the next one uses the same id, and allows the whole timeout."""
+    drain = {"hooks": ["sessions"], "timeoutMinutes": 5}
+    fleet, recorded = MigratingFleet(1, drain=drain), {}
+    fleet.hooks.scripts["sessions"] = lambda _: recorded.update(fleet.tags) or HookResult.PENDING
+    fleet.until(lambda: fleet.hooks.called)
+    fleet.write_tags(recorded)
+    fleet.new_process()
+    fleet.skip(10)
+    fleet.run(5)
+    assert fleet.old_on
+    fleet.converge()
+    assert len({called.call.id for called in fleet.hooks.called}) == 1
 
 
 def test_failed_new_vm_undoes_the_drain() -> None:

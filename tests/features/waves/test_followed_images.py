@@ -9,6 +9,7 @@ import pytest
 
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model.waves import Policy, Wave
+from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import RunningFleet, quick, template
@@ -200,3 +201,84 @@ def test_following_begins_with_the_usual_version() -> None:
     web.edit(update=_following(minAgeDays=7), replicas=4)
     web.converge()
     assert web.images[V1] == 3
+
+
+def test_edit_during_a_bad_version() -> None:
+    """The VMs of a bad version do not count against an edit in place, which all VMs get with the version that works."""
+    web, first = _web(minAgeDays=0)
+    web.region.add(BadTemplate(image=V1))
+    web.region.publish_image(V1)
+    web.until(lambda: web.images[V1])
+    web.edit(template=template("latest", userData={"inline": "second"}))
+    web.settle("RolledBack")
+    assert web.rollout.changes == (f"image.version {first} -> {V1}",)
+    assert (web.images, len(web.serving)) == ({first: 2}, 2)
+    assert {vm.document.get("userData") for vm in web.vms.values()} == {"c2Vjb25k"}
+
+
+def test_edit_during_an_undo() -> None:
+    """An edit in place does not keep the VMs of a version that a person has undone, although they serve."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images == {V1: 2} and web.last.converged)
+    web.command("undo")
+    web.one_pass()
+    web.edit(template=template("latest", userData={"inline": "second"}))
+    web.converge()
+    assert web.images == {first: 2}
+
+
+def test_edit_during_a_good_version() -> None:
+    """A VM that serves with a new version gets an edit in place, and does not go back to the earlier version."""
+    update = _following(minAgeDays=0) | {"steps": [{"members": 1, "bakeMinutes": 10}]}
+    web = RunningFleet(replicas=2, template=template("latest"), update=update)
+    web.region.publish_image(V1)
+    web.until(lambda: web.sent("delete"))
+    web.forget()
+    web.edit(template=template("latest", userData={"inline": "second"}))
+    web.until(lambda: len(web.sent("userData")) == 2)
+    assert not web.sent("create", "delete")
+
+
+def test_later_version_begins_the_steps_again() -> None:
+    """If a pool loses its VMs late in a rollout and takes a later version, that one is not proven by the steps of the earlier."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.rollout.step == 2)
+    web.region.publish_image(V2)
+    for name in web.vms:
+        web.by_hand(name, SingleDelete())
+    web.until(lambda: web.rollout.image_version == V2, 5)
+    assert (web.rollout.step, web.rollout.changes) == (1, (f"image.version {first} -> {V2}",))
+
+
+def test_first_version_must_serve() -> None:
+    """The version with which a fleet is created counts as proven for later waves only when a VM serves with it."""
+    web = RunningFleet(replicas=0)
+    web.region.add(BadTemplate(image=V1))
+    web.region.publish_image(V1)
+    web.edit(replicas=1, template=template("latest"), update=_following())
+    web.run(5)
+    assert web.images == {V1: 1}
+    assert f"{V1}+" not in web.tags["evenkeel-images"]
+
+
+def test_empty_pool_settles_on_a_version() -> None:
+    """A later wave without VMs does not alternate between a version that is proven and a later one that is not."""
+    world = _dev_and_prod()
+    world.edit("prod", replicas=0)
+    world.region.publish_image(V1)
+    world.skip(1)
+    world.converge("dev")
+    world.skip(31)
+    world.run(5)
+    world.region.publish_image(V2)
+    world.skip(1)
+    world.run(5)
+    recorded = set()
+    for _ in range(6):
+        world.run(1)
+        recorded.add(world.reports["prod"].observed.scale_set.tags["evenkeel-rollout"])
+    assert len(recorded) == 1
+    world.edit("prod", replicas=1)
+    world.until(lambda: world.images("prod") == [V1])

@@ -10,10 +10,12 @@ from typing import Any
 import pytest
 
 from controller.core.acceptance.selector import parse_selector
+from controller.core.model import tags
 from controller.core.model.waves import Policy, Wave
 from controller.engine.observe.other_fleets import SourcedFleet
 from controller.engine.observe.waves import WaveReader
 from providers.errors import Transient
+from providers.operations import TagChange
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, quick, template
 
@@ -156,3 +158,21 @@ def test_list_of_the_subscription() -> None:
         seen = asyncio.run(reader.add_to(world.fleets["prod"], before, lambda: known))
         assert seen.waves.overview.edit_obstacle(1).detail.endswith("(rolling out: dev)")
         assert sorted(provider.by_name) == by_name
+
+
+def test_adopted_vm_runs_at_night() -> None:
+    """A first wave in which only an adopted VM runs at night holds the next one until its other VM has tried the change."""
+    world = _with_nights()
+    rules = {"minReplicas": 2, "maxReplicas": 2, "schedules": [NIGHT | {"running": 1}]}
+    world.edit("dev", autoscale=rules)
+    world.run(10)
+    adopted = TagChange({tags.ADOPTED: "dev-000001", tags.TEMPLATE: None})
+    world.region.operate(world.fleets["dev"].ref, "dev-000001", adopted)
+    _skip_to(world, 60)
+    world.run(5)
+    world.edit(*ENVS, template=template(NEW))
+    world.run(10)
+    assert (NEW in world.images("prod"), _stalled(world)) == (False, {})
+    _skip_to(world, 240)
+    world.until(lambda: world.images("prod") == [NEW])
+    assert NEW in world.images("dev")

@@ -17,11 +17,13 @@ from controller.core.acceptance.accepted_specs import (
     unknown_specs,
 )
 from controller.core.acceptance.selector import parse_selector
+from controller.core.model import tags
 from controller.core.model.waves import Policy, Wave
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from providers.operations import TagChange
 from tests.harness.builders import NOW, a_fleet
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import NEW, OLD, quick, template
+from tests.harness.running_fleet import NEW, OLD, pools, quick, template
 
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
 ENVS = {"dev": "dev", "prod": "prod"}
@@ -48,6 +50,25 @@ def test_invalid_spec_holds_later_waves(change: str) -> None:
     world.until(lambda: "prod" in world.started, minutes=5)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("change", ["edit", "version"])
+def test_renamed_pool_holds_later_waves(change: str) -> None:
+    """A first wave that has not yet seen the new name of its pool still has to try a change first."""
+    image = OLD if change == "edit" else "latest"
+    update = quick(0) if change == "edit" else quick(0, image={"follow": True, "minAgeDays": 0})
+    world = ManyFleets(DEV_FIRST, ENVS, update=update, **pools(image, old=1))
+    world.edit("dev", suspend=True)
+    world.edit(*ENVS, **pools(NEW if change == "edit" else image, new=1))
+    world.region.publish_image("30.0.1")
+    world.skip(1)
+    world.run(8)
+    assert (world.state("prod"), world.started) == ("Waiting", {})
+    assert "suspended: dev" in world.waits("prod")
+    world.edit("dev", suspend=False)
+    world.until(lambda: "prod" in world.started)
+    assert list(world.started) == ["dev", "prod"]
+
+
 @pytest.mark.parametrize(
     ("now", "unknown"),
     [
@@ -67,18 +88,57 @@ def test_specs_unknown_to_a_daemon(now: dict[str, object], unknown: list[str]) -
 
 
 @pytest.mark.slow
-def test_waiting_template_is_no_fallback() -> None:
-    """Without the earlier template, a fleet that waits for its wave creates no VM until it may begin."""
+@pytest.mark.parametrize("first_wave", ["rolling", "paused", "failed"])
+def test_waiting_template_is_no_fallback(first_wave: str) -> None:
+    """Without the earlier template, a fleet that waits for its wave creates no VM, and is stalled unless that wave goes on."""
     world = ManyFleets(DEV_FIRST, ENVS)
-    world.command("dev", "pause")
+    world.edit("dev", template=template(NEW), update=quick(10))
+    world.run(1)
+    if first_wave != "rolling":
+        world.command("dev", "pause" if first_wave == "paused" else "undo")
     world.store = MemoryTemplateStore()
     world.new_processes()
-    world.edit(*ENVS, template=template(NEW))
-    world.edit("prod", replicas=2)
+    world.edit("prod", template=template(NEW), replicas=2)
     world.run(5)
     conditions = world.reports["prod"].status.conditions
     stalled = next(condition for condition in conditions if condition.type == "Stalled")
-    assert (world.images("prod"), stalled.reason) == ([OLD], "TemplateUnknown")
-    world.command("dev", "resume")
+    assert world.images("prod") == [OLD]
+    assert stalled.reason == ("Moving" if first_wave == "rolling" else "TemplateUnknown")
+    world.command("dev", "restart" if first_wave == "failed" else "resume")
+    world.until(lambda: world.images("prod") == [NEW, NEW])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("policy", "images"), [(DEV_FIRST, [OLD]), (Policy((), 1), [OLD, NEW])], ids=["wave", "limit"]
+)
+def test_adopted_vms_wait_for_their_wave(policy: Policy, images: list[str]) -> None:
+    """A pool of adopted VMs has no proven template, so it creates no VM before its wave; ``maxFleetsRolling`` does not stop that."""
+    world = ManyFleets(policy, ENVS)
+    adopted = TagChange({tags.ADOPTED: "prod-000001", tags.TEMPLATE: None})
+    world.region.operate(world.fleets["prod"].ref, "prod-000001", adopted)
+    world.edit("dev", template=template(NEW), update=quick(15))
+    world.run(3)
+    world.edit("prod", template=template(NEW), adoptionPolicy="Replace", replicas=2)
+    world.run(7)
+    assert (world.state("prod"), world.images("prod")) == ("Waiting", images)
     world.converge()
     assert world.images("prod") == [NEW, NEW]
+
+
+@pytest.mark.slow
+def test_scale_in_awaits_the_wave() -> None:
+    """A scale-in is not stalled if it waits for VMs of another pool, which are created when the earlier wave is complete."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", **pools(front=0, back=2))
+    world.run(30)
+    world.edit("dev", template=template(NEW), update=quick(10))
+    world.run(1)
+    world.store = MemoryTemplateStore()
+    world.new_processes()
+    world.edit("prod", **pools(NEW, front=2, back=1))
+    world.run(5)
+    plan = world.reports["prod"].plan
+    assert {blocked.reason for blocked in plan.obstacles} == {"TemplateUnknown", "Availability"}
+    assert plan.lasting_wait is None
+    world.until(lambda: world.images("prod") == [NEW] * 3)

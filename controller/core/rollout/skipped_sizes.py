@@ -1,0 +1,42 @@
+"""Records the VMs whose size a rollout had to leave. After its end, nothing else tells them from VMs that a person has resized."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from controller.core.model.serials import serial_of
+from controller.core.rollout import members
+from controller.core.rollout.progress import MAX_COUNTED
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+    from controller.core.rollout.progress import Progress
+    from controller.spec.values import Pool
+
+
+def at_end(context: PlanningContext, pool: Pool, ending: Progress) -> tuple[range, ...]:
+    """Return the serial numbers to record for a rollout that ends in this pass."""
+    return _ranges(context, pool, members.outdated(context, pool, ending))
+
+
+def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Forget the VMs that have a listed size by now. A short list alone changes nothing."""
+    present = members.active(context, pool) if progress.skipped else ()
+    recorded = [vm for vm in present if progress.has_skipped(serial_of(vm.name) or 0)]
+    if not any(members.has_size(pool, vm) for vm in recorded):
+        return progress
+    return replace(progress, skipped=_ranges(context, pool, recorded))
+
+
+def _ranges(context: PlanningContext, pool: Pool, vms: Iterable[Member]) -> tuple[range, ...]:
+    """Return ranges with those of some VMs whose size is not listed, and no other VM of the pool. Numbers are never used again."""
+    chosen = {serial_of(vm.name) for vm in vms if not members.has_size(pool, vm)}
+    own = (serial_of(vm.name) for vm in context.observed.managed if context.pool_of(vm) is pool)
+    runs = groupby(sorted(filter(None, own)), key=chosen.__contains__) if chosen else ()
+    found = [list(serials) for is_chosen, serials in runs if is_chosen]
+    return tuple(range(serials[0], serials[-1] + 1) for serials in found[:MAX_COUNTED])
