@@ -11,6 +11,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale import schedules
 from controller.core.autoscale.off_hours import lowest_count
 from controller.core.autoscale.replicas import (
     Basis,
@@ -335,14 +336,21 @@ def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -
     return found if override or max(found.count, existing) > pool.replicas else None
 
 
-def without_override(one: PoolCount, existing: int, now: datetime) -> PoolCount:
-    """End the override. VMs that it has not deleted yet stay, until the usual rules remove them."""
-    override = one.state.override
+def without_override(
+    one: PoolCount, rules: Autoscale | None, existing: int, now: datetime
+) -> PoolCount:
+    """End the override. The VMs that exist stay until the usual rules remove them, and none is created for it any more."""
+    override, wanted = one.state.override, one.count
     if override is None:
         return one
-    one = replace(one, state=replace(one.state, override=None))
-    kept = 0 if override.is_minimum else min(existing, one.highest)
-    return one.changed_to(max(one.count, kept), now)
+    if override.earlier is not None and one.count <= override.replicas:
+        coming = schedules.occurrences(
+            rules.schedules if rules else (), now, one.state.startup.lead
+        )
+        schedule = schedules.in_force(coming, now)
+        wanted = min(one.count, max(override.earlier, schedule.replicas if schedule else 0))
+    kept = min(existing, one.count if override.is_minimum else one.highest)
+    return one.with_state(replace(one.state, override=None)).changed_to(max(wanted, kept), now)
 
 
 def _with_override(
@@ -351,7 +359,7 @@ def _with_override(
     """Apply the override within the limits of the spec, or remove it if it has ended."""
     override = one.state.override
     if override is None or override.until <= now:
-        return without_override(one, existing, now)
+        return without_override(one, rules, existing, now)
     wanted = override.replicas
     if rules:
         wanted = max(rules.min_replicas, min(wanted, max(rules.max_replicas, one.count)))

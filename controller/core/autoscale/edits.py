@@ -32,22 +32,24 @@ def judge(
     basis = basis_of(rules)
     if decision.missing and decision.off_hours is None:
         return replace(entry, basis=entry.basis or basis), decision
-    left = min(
-        decision.count, max([decision.minimum, *(need.wish or 0 for need in decision.needs)])
-    )
+    count, left, override = entry.count, decision.count, entry.state.override
+    if override and not override.is_minimum:
+        # It may end before its VMs are gone, and then the edit would take them.
+        count = left = entry.highest
+    left = min(left, max([decision.minimum, *(need.wish or 0 for need in decision.needs)]))
     is_edited = entry.basis is not None and basis.may_need_fewer_than(entry.basis)
     if is_edited:
-        needed = _lasting_need(rules, entry, decision)
-        fewer = _lasting_need(earlier, entry, decision) - needed
+        needed = _lasting_need(rules, count, decision)
+        fewer = _lasting_need(earlier, count, decision) - needed
         is_edited = fewer > 0 or not _keeps_schedules(rules, earlier)
         # An override or a schedule may hold the count for now, and would only delay the deletions.
-        left = min(left, max(needed, entry.count - fewer))
-    if left >= entry.count or not (is_edited or entry.edit):
+        left = min(left, max(needed, count - fewer))
+    if left >= count or not (is_edited or entry.edit):
         return replace(entry, basis=basis, edit=None), decision
     # Demand that falls after the edit is not part of it.
     edit = Edit(max(left, entry.edit.left if entry.edit else 0), basis)
     if not is_edited:
-        return replace(entry, basis=basis, edit=edit if edit.left < entry.count else None), decision
+        return replace(entry, basis=basis, edit=edit if edit.left < count else None), decision
     kept = replace(
         decision,
         count=entry.count,
@@ -67,11 +69,11 @@ def accepted(entry: PoolCount, *, is_approved: bool) -> PoolCount:
     return replace(entry, basis=entry.edit.basis, edit=None if is_approved else entry.edit)
 
 
-def _lasting_need(rules: Autoscale | None, entry: PoolCount, decision: Decision) -> int:
+def _lasting_need(rules: Autoscale | None, count: int, decision: Decision) -> int:
     """Return what ``minReplicas`` and the metrics need for the present demand; the count if that is unknown."""
     demand = {need.name: need.expected or 0 for need in decision.needs if not need.missing}
     if rules is None or any(metric.name not in demand for metric in rules.metrics):
-        return entry.count
+        return count
     needs = (members_for(demand[each.name], each.target_per_member, 0) for each in rules.metrics)
     return max([rules.min_replicas, *needs])
 

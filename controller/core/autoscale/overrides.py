@@ -17,6 +17,7 @@ from controller.core.autoscale.replicas import (
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import State
 from controller.core.protection import limits
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.requested_removal import old_vms
 from controller.core.rollout.progress import key_of_pool
 
@@ -71,15 +72,18 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     total = counts.with_spare(context.fleet, pool, override.replicas)
     deleted = existing[pool.name] - max(total, pool.wanted.total * override.is_minimum)
-    when = ""
-    if not (pool.autoscale or limits.is_large_deletion(deleted, existing.total())):
-        # The way back to ``replicas`` needs no approval, so it would carry out such an edit.
-        deleted, when = existing[pool.name] - pool.wanted.left, " when the override ends"
-    if not limits.is_large_deletion(deleted, existing.total()):
+    if limits.is_large_deletion(deleted, existing.total()):
+        return (
+            f"{deleted} of {existing.total()} VMs would be deleted, which is more than "
+            f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
+        )
+    # The way back to ``replicas`` needs no approval, and without this pool the rest of an edit may need none either.
+    surplus = existing[pool.name] - pool.wanted.left
+    if pool.autoscale or surplus <= 0 or not is_scale_in_unapproved(context):
         return None
     return (
-        f"{deleted} of {existing.total()} VMs would be deleted{when}, which is more than "
-        f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
+        f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "
+        "for an edit that waits for approval"
     )
 
 
@@ -99,11 +103,15 @@ def with_override(
     existing = counts.count_members(fleet, observed)[pool.name]
     if override is None:
         if key in stored:
-            stored[key] = counts.without_override(stored[key], existing, context.now)
+            stored[key] = counts.without_override(
+                stored[key], pool.autoscale, existing, context.now
+            )
         return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
-    override = replace(override, replicas=counts.with_spare(fleet, pool, override.replicas))
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
     entry = entry or PoolCount(State(existing if is_foreign else pool.wanted.total), existing)
+    entry = counts.without_override(entry, pool.autoscale, existing, context.now)
+    total = counts.with_spare(fleet, pool, override.replicas)
+    override = replace(override, replicas=total, earlier=entry.count)
     fixed = None if pool.autoscale else pool.replicas
     entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
     wanted = max(override.replicas, entry.count if override.is_minimum else 0)

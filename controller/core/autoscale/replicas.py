@@ -1,6 +1,6 @@
 """The tag ``evenkeel-replicas``: how many VMs each pool should have, and a person's override of that number.
 
-``e3b0=12/16;thu2x1;s0z1a`` is the count of a pool, ``e3b0!12;uhu2y0;oana;rload+test`` its override. Entries begin with the digest
+``e3b0=12/16;thu2x1;s0z1a`` is the count of a pool, ``e3b0!12;uhu2y0;c4;oana;rload+test`` its override. Entries begin with the digest
 of the pool's name. One that is incomplete is ignored, and so are fields that this version does not know.
 """
 
@@ -158,7 +158,7 @@ def _count(entry: re.Match[str], override: Override | None) -> PoolCount:
         kept_until=_time(fields.get("k", "")),
         peaks=tuple(Peak(replicas, until) for replicas, until in peaks if until)[:2],
         override=override,
-        spec_replicas=int(spec) if re.fullmatch("[0-9]{1,4}", spec) else None,
+        spec_replicas=_number(spec),
     )
     found = PoolCount(
         state,
@@ -187,7 +187,12 @@ def _override(entry: re.Match[str]) -> Override | None:
     if until is None:
         return None
     owner, reason = (tag_values.unescape(fields.get(letter, "")) for letter in "or")
-    return Override(int(entry[2]), until, owner or "unknown", reason, "m" in fields)
+    earlier = _number(fields.get("c", ""))
+    return Override(int(entry[2]), until, owner or "unknown", reason, "m" in fields, earlier)
+
+
+def _number(text: str) -> int | None:
+    return int(text) if re.fullmatch("[0-9]{1,4}", text) else None
 
 
 def _fields(text: str) -> dict[str, str]:
@@ -240,6 +245,7 @@ def _format_startup(duration: timedelta) -> str:
 
 def _format_override(key: str, one: Override) -> str:
     start = f"{key}!{one.replicas}{';m' * one.is_minimum};u{_format_end(one.until)}"
+    start += "" if one.earlier is None else f";c{one.earlier}"
     start += f";o{tag_values.escape(one.owner, MAX_OWNER)}"
     reason = tag_values.escape(one.reason, VALUE_LIMIT - len(start) - 2)
     return f"{start};r{reason}" if reason else start

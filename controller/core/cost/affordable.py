@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance, places_of
-from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
 from controller.core.scaling.substitutes import find_doubles
@@ -36,7 +36,7 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     by_phase = context.by_phase
     present = (*by_phase.active, *filter(context.counts, by_phase.failed))
     members = [vm for vm in present if vm.name not in context.lost]
-    doubles = {**find_doubles(context, members), **_wanted_back(context, members)}
+    doubles = find_doubles(context, members)
     single = [vm for vm in members if vm.name not in doubles]
     growth = _Growth(context, allowance(context, single))
     for pool in fleet.pools:
@@ -56,22 +56,6 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
         over_limit=tuple(refused),
         blockers=DeletionBlockers({**kept, **context.blockers.by_name}),
     )
-
-
-def _wanted_back(context: PlanningContext, members: Sequence[Member]) -> dict[str, str]:
-    """Return the VMs that a scale-in is draining in a pool that has a warm pool and lacks VMs, each as its own double.
-
-    They stay only if they fit: a new warm VM is drained in this way, and was never allowed a place.
-    """
-    records = context.disruption_records.items()
-    drained = {name for name, record in records if record.reason is Reason.SCALE_IN}
-    others = Counter(context.pools[vm.name].name for vm in members if vm.name not in drained)
-    pools = {vm.name: context.pools[vm.name] for vm in members if vm.name in drained}
-    return {
-        name: name
-        for name, pool in pools.items()
-        if pool.autoscale and pool.autoscale.warm_members and others[pool.name] < pool.count
-    }
 
 
 def report(context: PlanningContext, draft: PlanDraft) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
@@ -16,10 +16,11 @@ from controller.core.model.cost_limits import CostFacts
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.placement import spot_mix
-from controller.core.protection.approvals import needed_approval
+from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.rollout import versions
 from controller.core.scaling.substitutes import find_doubles
-from controller.core.stateful.names import slot_of
+from controller.core.stateful.names import has_wanted_slot
+from controller.core.warm_pool import record as warm_pool
 from providers.base import Priority
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ class _Fleet:
         actual: The kind of each VM, by name.
         counted: The same, but with the kind of its successor if that is more expensive and allowed.
         recorded: The VMs that were allowed before.
+        warm: The warm VMs that run and may become members. They keep their part of the limits.
         refused: The VMs whose successors are not allowed, with the reason.
     """
 
@@ -47,6 +49,7 @@ class _Fleet:
     actual: Mapping[str, PoolVm]
     counted: Mapping[str, PoolVm]
     recorded: Counter[PoolVm]
+    warm: set[str]
     refused: Mapping[str, Blocked]
 
 
@@ -110,9 +113,11 @@ def _refilled(context: PlanningContext, found: Allowance) -> Counter[PoolVm]:
 
 def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
-    found = allowance(context, _counted(context, draft))
+    # A VM that is being adopted may yet join another pool or none, and would leave a vacancy that was never allowed.
+    found = allowance(context, (vm for vm in _counted(context, draft) if vm.owned))
     for step in draft.steps:
-        if isinstance(step, Create) and step.reason is not Reason.WARM_POOL:
+        # A VM that a scale-in moves has the place of one that is about to be deleted.
+        if isinstance(step, Create) and step.reason is not Reason.SCALE_IN:
             pool = versions.pool_for(context.fleet, context.observed, step)
             found = found.with_vm(new_vm(pool, step.size, step.priority))
     return found
@@ -148,18 +153,19 @@ def _fleet(context: PlanningContext) -> _Fleet:
     observed, live = context.observed, context.by_phase.live
     actual = {}
     for one in (*observed.managed, *live):
-        pool = context.pools.get(one.name)
+        pool = context.pool_of(one)
         name = pool.name if pool else one.pool or ""
         actual[one.name] = in_pool(name, estimate.existing_vm(one, pool))
-    billed = estimate.billed(context.fleet, observed) if observed.quarantined else {}
+    billed = estimate.billed(context.fleet, observed) if observed.with_role else {}
     apart = Counter(actual[one.name] for one in observed.quarantined if one.name in billed)
     terms = Terms(context, observed.costs or CostFacts(None), apart)
+    warm = billed.keys() & warm_pool.may_join(observed)
     recorded = parse_record(tag_values.read(observed, tags.COST))
     if not recorded:
         # A VM that only stands in for another was never allowed a place of its own.
         doubles = find_doubles(context, context.by_phase.active)
-        recorded = Counter(actual[one.name] for one in live if one.name not in doubles)
-    return _with_successors(context, _Fleet(terms, actual, actual, recorded, {}))
+        recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
+    return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
 
 
 def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
@@ -176,7 +182,7 @@ def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
     }
     if not dearer:
         return now
-    then = _Fleet(terms, now.actual, {**now.actual, **dearer}, now.recorded, {})
+    then = replace(now, counted={**now.actual, **dearer})
     found = _allowance(context, then, active)
     after = found.kept + _refilled(context, found) + found.released
     excess = terms.excess(after) if terms.costs_more(now.recorded, after) else ""
@@ -184,27 +190,33 @@ def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
         # Without rollouts these VMs may stay for good, so nothing is reserved for their successors.
         return then if context.fleet.update.rolling else now
     refusal = Blocked(Prevented.COST_LIMIT, f"with all VMs replaced, {excess}")
-    return _Fleet(terms, now.actual, now.actual, now.recorded, dict.fromkeys(dearer, refusal))
+    return replace(now, refused=dict.fromkeys(dearer, refusal))
 
 
 def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member]) -> Allowance:
     terms, names = fleet.terms, [one.name for one in members]
     present = Counter(fleet.counted[name] for name in names)
+    warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
+    recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
     vacant: Counter[PoolVm] = Counter()
     for pool in context.fleet.pools:
-        own, before = _of_pool(present, pool.name), _of_pool(fleet.recorded, pool.name)
+        own, before = _of_pool(present, pool.name), _of_pool(recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
         vacant += _first(terms, before - own, min(pool.count, before.total()) - chosen.total())
     kept |= _undeletable(context, fleet, names)
-    room = min(context.fleet.count, fleet.recorded.total()) - kept.total() - vacant.total()
-    released = _first(terms, fleet.recorded - kept - vacant, room)
+    # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
+    lost = Counter(fleet.actual[name].pool for name in context.lost.difference(names))
+    for name, number in lost.items():
+        kept += _first(terms, _of_pool(recorded - kept - vacant, name), number)
+    room = min(context.fleet.count, recorded.total()) - kept.total() - vacant.total()
+    released = _first(terms, recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
     used = Counter(one.size for one in vms if one.priority is Priority.REGULAR)
-    found = Allowance(terms, kept, vacant, released, Counter(terms.facts.paid) - used)
+    found = Allowance(terms, kept + warm, vacant, released, Counter(terms.facts.paid) - used)
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
     return found
@@ -219,10 +231,10 @@ def places_of(pool: Pool) -> int:
 
 
 def _undeletable(context: PlanningContext, fleet: _Fleet, names: Iterable[str]) -> Counter[PoolVm]:
-    """Return the VMs that keep their part even if an edit removes them, because an approval or the end of a lock may never come."""
+    """Return the VMs that keep their part even if an edit removes them, because an approval or the end of a lock or freeze may never come."""
     needed, may_delete = needed_approval(context), context.blockers.may_delete
-    is_unapproved = needed is not None and not needed.given
-    is_held = is_unapproved and needed is not None and needed.holds_scale_in
+    is_unapproved = context.fleet.is_frozen or (needed is not None and not needed.given)
+    is_held = context.fleet.is_frozen or is_scale_in_unapproved(context)
     staying = Counter(fleet.counted[name] for name in names if is_held or not may_delete(name))
     found = staying & fleet.recorded
     outside = (vm for vm in context.by_phase.outside if is_unapproved or not may_delete(vm.name))
@@ -234,15 +246,9 @@ def _undeletable(context: PlanningContext, fleet: _Fleet, names: Iterable[str]) 
 
 def _leaving_slots(context: PlanningContext, counted: Iterable[str]) -> list[Member]:
     """Return the VMs that do not count, but still occupy a slot that will get a new one."""
-    if context.fleet.identity is None:
-        return []
-    names, replicas = set(counted), {pool.name: pool.count for pool in context.fleet.pools}
-    return [
-        one
-        for one in context.observed.owned
-        if one.name not in names and (slot := slot_of(context.fleet.ref, one.instance))
-        if slot.number <= replicas.get(slot.pool, 0)
-    ]
+    fleet, names = context.fleet, set(counted)
+    others = (vm for vm in context.observed.owned if fleet.identity and vm.name not in names)
+    return [vm for vm in others if has_wanted_slot(fleet, vm.instance)]
 
 
 def _of_pool(vms: Counter[PoolVm], pool: str) -> Counter[PoolVm]:

@@ -39,6 +39,7 @@ class WarmPoolDraft:
         joining: Names of VMs that a scale-out has taken.
         new_disruption_records: Records of VMs that become members.
         broken: Names of new VMs that have not served in time.
+        standing_in: Names of VMs that stay in service, because a member does not serve.
     """
 
     context: PlanningContext
@@ -48,6 +49,7 @@ class WarmPoolDraft:
     joining: set[str] = field(default_factory=set)
     new_disruption_records: list[disruption_records.DisruptionRecord] = field(default_factory=list)
     broken: set[str] = field(default_factory=set)
+    standing_in: set[str] = field(default_factory=set)
 
     def entry(self, member: Member) -> WarmEntry:
         """Return the entry of a listed VM."""
@@ -121,7 +123,8 @@ class WarmPoolDraft:
         draft.warming += (
             one.name
             for serial, one in self.members.items()
-            if self.entries[serial].stage is not WarmStage.WARM and one.name not in self.broken
+            if self.entries[serial].stage is not WarmStage.WARM
+            if one.name not in self.broken and one.name not in self.standing_in
         )
         if self.new_disruption_records:
             before = (

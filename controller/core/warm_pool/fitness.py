@@ -43,11 +43,15 @@ def defect(context: PlanningContext, pool: Pool | None, member: Member) -> str |
     return misfit(context, pool, member) or _failure(context, member)
 
 
+def has_failed(member: Member) -> bool:
+    """Whether the last operation on a VM has failed, and not just for an extension of others."""
+    return member.instance.provisioning_state in _FAILED and not is_provisioned(member.instance)
+
+
 def _failure(context: PlanningContext, member: Member) -> str | None:
     kept, failure = is_kept(context, member), member.instance.failure
     is_retried = kept and failure and failure.at and context.now >= failure.at + _NEXT_START
-    has_failed = member.instance.provisioning_state in _FAILED
-    if has_failed and not (is_retried or is_provisioned(member.instance)):
+    if has_failed(member) and not is_retried:
         return (
             f"its last operation failed: {failure.code}" if failure else "its last operation failed"
         )

@@ -122,6 +122,13 @@ def is_deallocated(member: Member) -> bool:
     return found.power_state is PowerState.DEALLOCATED and not disruption_records.is_busy(found)
 
 
+def may_join(observed: Observed) -> set[str]:
+    """Return the names of the warm VMs, without those that are listed to be deallocated."""
+    entries = read_entries(observed).items()
+    leaving = {serial for serial, entry in entries if entry.stage is WarmStage.DEALLOCATING}
+    return {member.name for member in observed.warm if serial_of(member.name) not in leaving}
+
+
 def with_recovered(fleet: Fleet, observed: Observed) -> Observed:
     """If the tags are lost, take deallocated Spot VMs without a role tag as kept, or they would be deleted as evicted.
 

@@ -211,9 +211,10 @@ def _with_warm_members(
     }
     present += (one for one in warm_draft.members.values() if one.name in warm)
     context = starting.with_pools(context, warm)
+    # The VMs that other pools lack keep their part of the cost limits.
     pools = {
         pool.name: pool.supposing(
-            len(context.members_of(pool, present)) + lacking.get(pool.name, 0)
+            max(pool.count, len(context.members_of(pool, present)) + lacking.get(pool.name, 0))
         )
         for pool in context.fleet.pools
     }

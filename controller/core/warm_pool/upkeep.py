@@ -13,7 +13,7 @@ from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.lifecycle import extensions
 from controller.core.lifecycle.availability import availability_of, first_boot_ends
-from controller.core.model.availability import LEAVING, Phase, classify
+from controller.core.model.availability import LEAVING, Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import suspension
 from controller.core.warm_pool import fitness, starting
@@ -61,7 +61,9 @@ def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     context = warm_draft.context
     found = {one.name: _objection(warm_draft, one) for one in warm_draft.members.values()}
     for pool in context.fleet.pools:
-        good = [one for one in warm_draft.of_pool(pool) if not found[one.name]]
+        # A kept VM whose start has failed is tried again, but no VM that works is given up for it.
+        working = (one for one in warm_draft.of_pool(pool) if not fitness.has_failed(one))
+        good = [one for one in working if not found[one.name]]
         good.sort(key=lambda one: (not is_deallocated(one), context.blockers.may_delete(one.name)))
         good.sort(key=lambda one: not warm_draft.entry(one).is_kept)
         found |= {one.name: _SURPLUS for one in good[fitness.wanted(pool) :]}
@@ -123,6 +125,8 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
         or fitness.must_keep_running(context, member)
     ):
         warm_draft.release(member)
+    elif pool and not entry.was_drained and _lacks_serving_vms(warm_draft, pool):
+        _let_serve(warm_draft, member)
     elif context.observed.locks is not None:
         warm_draft.deallocate(
             member,
@@ -130,6 +134,20 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
             was_drained=entry.was_drained,
             is_kept=entry.is_kept,
         )
+
+
+def _lacks_serving_vms(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
+    context = warm_draft.context
+    members = context.members_of(pool, warm_draft.draft.remaining)
+    return sum(context.serving[vm.name] is not Answer.NO for vm in members) < pool.count
+
+
+def _let_serve(warm_draft: WarmPoolDraft, member: Member) -> None:
+    words = "it is deallocated for the warm pool when enough others serve"
+    warm_draft.standing_in.add(member.name)
+    warm_draft.draft.blocked.append(
+        Blocked(Prevented.AVAILABILITY, words, member.name, optional=True)
+    )
 
 
 def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
@@ -152,6 +170,9 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
+    elif context.fleet.drain is not None and _lacks_serving_vms(warm_draft, pool):
+        # The scale-in would delete the member that is down instead of draining this VM.
+        _let_serve(warm_draft, member)
     elif context.fleet.drain is not None:
         # It gets connections by now. With this disruption record, the scale-in drains it before any VM that serves.
         warm_draft.release(member)

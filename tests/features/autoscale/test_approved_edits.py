@@ -14,6 +14,7 @@ from controller.core.model.autoscale import Override
 from controller.core.model.observed import Removal
 from controller.core.plan import observe_context, plan
 from controller.core.protection.large_removal import is_requested, removal_of
+from tests.harness.running_fleet import pools
 from tests.harness.scaling_fleet import TARGET, ScalingFleet, autoscale
 
 pytestmark = pytest.mark.slow
@@ -238,12 +239,34 @@ def test_autoscale_in_place_of_overridden_replicas() -> None:
     assert (web.requests, web.stalled) == ([], "ApprovalNeeded")
 
 
-def test_override_while_an_edit_waits() -> None:
-    """An override needs consent if its end would carry out an edit that waits for approval."""
-    web = ScalingFleet(replicas=16)
-    web.edit(replicas=1)
+@pytest.mark.parametrize(
+    ("spec", "edit", "deleted"),
+    [({"replicas": 16}, {"replicas": 1}, 15), (pools(a=6, b=10), pools(a=0, b=1), 6)],
+    ids=["one pool", "two pools"],
+)
+def test_override_while_an_edit_waits(spec: Any, edit: Any, deleted: int) -> None:
+    """An override needs consent if its end would carry out a part of an edit that waits for approval."""
+    web = ScalingFleet(**spec)
+    web.edit(**edit)
     seen, now = web.preview(), web.region.clock.now
     context = observe_context(web.fleet, seen.observed, seen.memory, now)
     keeping = Override(16, now + timedelta(hours=1), "ana", "test", is_minimum=False)
     consent = overrides.needed_consent(context, context.fleet.pools[0], keeping)
-    assert (consent or "").startswith("15 of 16 VMs would be deleted when the override ends")
+    assert (consent or "").startswith(f"{deleted} of 16 VMs would be deleted when the override")
+
+
+@pytest.mark.parametrize("is_edit_first", [False, True])
+def test_withdrawn_override_approves_nothing(*, is_edit_first: bool) -> None:
+    """An override down to what an edit leaves does not approve that edit, if it is cancelled before its VMs are gone."""
+    web = busy()
+    web.hold(*web.vms)
+    if is_edit_first:
+        web.edit(autoscale=with_target(10))
+        web.run(2)
+    web.scale(2)
+    web.edit(autoscale=with_target(10))
+    web.run(2)
+    web.scale(None)
+    web.hold(*web.vms, value=None)
+    web.run(20)
+    assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")

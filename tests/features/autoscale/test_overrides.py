@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from controller.core.autoscale.counts import without_override
 from controller.core.autoscale.replicas import PoolCount, format_counts, parse_counts
 from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Override, Peak, State
@@ -80,6 +81,28 @@ def test_cancelled_override_creates_nothing() -> None:
     assert (web.requests, web.recorded()) == ([], None)
 
 
+@pytest.mark.parametrize("is_minimum", [False, True])
+@pytest.mark.parametrize(("then", "count"), [(None, 3), (4, 4)], ids=["cancelled", "corrected"])
+def test_ended_override_leaves_earlier_count(
+    then: int | None, count: int, is_minimum: bool
+) -> None:
+    """An autoscaled pool does not get the VMs of an override that was cancelled or corrected before a pass."""
+    web = ScalingFleet(3, autoscale=autoscale(), **PLAIN)
+    web.scale(20, is_minimum=is_minimum)
+    web.scale(then, is_minimum=True)
+    assert web.preview().plan.desired == count
+
+
+def test_ended_override_keeps_other_wishes() -> None:
+    """The end of an override leaves the count that the pool had before, or that a schedule asks for, although VMs are missing."""
+    daily = {"name": "a", "readyAt": "00:00", "until": "23:59", "timeZone": "UTC", "minReplicas": 8}
+    rules = fleet_of(autoscale=autoscale(schedules=[daily])).pools[0].autoscale
+    entries = (
+        PoolCount(State(20, override=Override(20, NOW, earlier=count)), 20) for count in (5, 12)
+    )
+    assert [without_override(entry, rules, 3, NOW).count for entry in entries] == [8, 12]
+
+
 @pytest.mark.slow
 def test_edit_ends_the_override() -> None:
     """An edit of ``replicas`` ends the override, and its deletions need the usual approval."""
@@ -94,7 +117,7 @@ def test_edit_ends_the_override() -> None:
 @pytest.mark.parametrize("reason", ["load test", "a;b+c%20\n\u00a0e3b0=1/1", "\U0001f680" * 200])
 def test_tag_keeps_any_text(reason: str) -> None:
     """An entry with all fields is read as it was written, and no part exceeds Azure's limit."""
-    override = Override(1000, NOW, "Ana M;", reason, is_minimum=True)
+    override = Override(1000, NOW, "Ana M;", reason, is_minimum=True, earlier=1000)
     state = State(1000, NOW, NOW, (Peak(1000, NOW), Peak(999, NOW)), override, 1000)
     entry = PoolCount(state, 1000, has_warm_pool=True).with_startups([timedelta(minutes=4)] * 20)
     text = format_counts({"e3b0": entry})

@@ -163,3 +163,31 @@ def test_failed_warm_creation_is_remembered() -> None:
     web.run(1)
     refused = {refusal.zone for refusal in web.last.memory.half_open}
     assert refused == {request.zone for request in web.sent("create")[:2]}
+
+
+def test_refill_deletes_no_stopped_member() -> None:
+    """With ``drain``, a new warm VM serves while a member is stopped, and is deallocated when that runs again."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3), drain={"timeoutMinutes": 1})
+    web.edit(autoscale=autoscale(least=3, warm={"members": 1}))
+    web.until(lambda: web.sent("create"), minutes=5)
+    web.needs, web.missing = None, 1
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(15)
+    assert (web.sent("delete", "deallocate"), web.stalled) == ([], "InstancesStopped")
+    web.by_hand(vm(1), PowerOperation.START)
+    web.until(lambda: web.sent("deallocate"), minutes=15)
+    assert (web.names("deallocate"), web.sent("delete")) == ([vm(4)], [])
+
+
+def test_repeated_deallocation_keeps_the_floor() -> None:
+    """A VM whose deallocation was recorded but not sent keeps running while another one is stopped."""
+    web = ScalingFleet(3, autoscale=rules())
+    web.needs, web.missing = None, 1
+    web.by_hand(vm(4), PowerOperation.START)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.skip(5)
+    web.write_tags(web.tags | {tags.WARM: "4- 5"})
+    web.run(3)
+    assert (web.sent("delete", "deallocate"), web.stalled) == ([], "InstancesStopped")
+    web.by_hand(vm(1), PowerOperation.START)
+    web.until(lambda: web.names("deallocate") == [vm(4)], minutes=5)

@@ -9,8 +9,10 @@ import pytest
 
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
-from providers.simulated.world.scenario import CapacityLimit
+from providers.operations import TagChange
+from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, PricedFleet
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
@@ -250,16 +252,58 @@ def test_warm_vms() -> None:
     assert "CostLimit" in web.waits
 
 
-def test_new_warm_vm_stays_no_member() -> None:
-    """A new warm VM that is being drained is deallocated, although the load needs it, if the limit has no room for it."""
-    web = ScalingFleet(2, autoscale=autoscale(), drain={"timeoutMinutes": 3})
-    web.services = replace(web.services, prices=PRICES)
-    web.edit(autoscale=autoscale(warm={"members": 1}), limits={"maxHourlyCost": 3})
-    web.until(lambda: web.disruption_records)
-    web.missing = 1
-    web.edit(autoscale=autoscale(3, warm={"members": 1}), limits={"maxHourlyCost": 2})
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 8}], ids=["installed", "drained"])
+def test_new_warm_vm_keeps_its_money(drain: dict[str, int] | None) -> None:
+    """No other pool gets the money of a new warm VM while that runs, because its own pool may still take it."""
+    spec = pools(a=2, b=0)
+    first, second = spec["pools"]
+    del first["replicas"]
+    first["autoscale"] = autoscale()
+    web = ScalingFleet(2, drain=drain, **spec)
+    web.services, web.missing = replace(web.services, prices=PRICES), 2
+    first["autoscale"] = autoscale(warm={"members": 1})
+    web.edit(limits={"maxHourlyCost": 3}, **spec)
+    web.until(lambda: web.disruption_records if drain else web.sent("create"))
+    second["replicas"] = 1
+    web.edit(**spec)
+    web.one_pass()
+    first["autoscale"] = autoscale(3, 3)
+    web.edit(**spec)
     web.run(10)
-    assert (len(web.serving), web.deallocated) == (2, {vm(3)})
+    assert (web.serving, len(web.sent("create"))) == ({vm(1), vm(2), vm(3)}, 1)
+
+
+def test_warm_vm_takes_no_other_place() -> None:
+    """A warm VM is not created with the money of another pool, whose VM has lost its tags."""
+    spec = pools(a=2, b=1)
+    first = spec["pools"][0]
+    del first["replicas"]
+    first["autoscale"] = autoscale()
+    web = ScalingFleet(2, **spec)
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(limits={"maxHourlyCost": 3})
+    web.one_pass()
+    web.by_hand(vm(3), TagChange({tags.OWNER: None}))
+    first["autoscale"] = autoscale(warm={"members": 1})
+    web.edit(**spec)
+    web.run(3)
+    assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
+
+
+def test_broken_warm_vm_counts() -> None:
+    """A warm VM that never serves is billed and later becomes a member, so no other VM is created with its money."""
+    web = ScalingFleet(2, autoscale=autoscale())
+    web.services = replace(web.services, prices=PRICES)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW, autoscale=autoscale(warm={"members": 1}), limits={"maxHourlyCost": 3})
+    web.run(3)
+    web.skip(40)
+    web.edit(autoscale=autoscale(4, warm={"members": 1}))
+    web.run(3)
+    assert web.stalled == "CostLimit"
+    web.skip(6 * 60)
+    web.run(3)
+    assert set(web.vms) == {vm(1), vm(2), vm(3)}
 
 
 def test_spot_fallback() -> None:
@@ -283,3 +327,41 @@ def test_lost_record_during_a_surge() -> None:
     web.write_tags({name: text for name, text in web.tags.items() if name != tags.COST})
     web.run(60)
     assert [one.tags[tags.POOL] for one in web.vms.values()] == ["a", "a"]
+
+
+def test_scale_in_moves_at_the_limit() -> None:
+    """Five voters in two zones become three in three under a limit for three, and the move is not recorded as growth."""
+    web = PricedFleet(
+        3, replicas=5, quorum={}, update={"maxSurge": 2}, placement={"zones": ["1", "2"]}
+    )
+    web.edit(replicas=3, placement={"zones": ["1", "2", "3"]})
+    web.until(lambda: web.sent("create"), 10)
+    assert web.tags[tags.COST].endswith("=3")
+    web.converge(20)
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_failed_adoption_leaves_no_room() -> None:
+    """A VM gets its part of the limit only when it is adopted, so no other VM is created for one that never was."""
+    web = PricedFleet(3)
+    create_by_hand(web, "anna", "1", {})
+    web.edit(replicas=4, adopt=["anna"])
+    assert tags.COST not in dict(web.preview().plan.records)
+    web.run(3)
+    assert web.tags[tags.COST].endswith("=4")
+
+
+def test_frozen_surplus_keeps_its_money() -> None:
+    """A frozen fleet deletes nothing, so a pool does not grow with the money of the VMs that an edit takes from another."""
+    spec = pools(a=3, b=0)
+    web = ScalingFleet(2, **spec)
+    web.services, web.missing = replace(web.services, prices=PRICES), 3
+    web.edit(limits={"maxHourlyCost": 3})
+    web.one_pass()
+    first, second = spec["pools"]
+    del second["replicas"]
+    first["replicas"], second["autoscale"] = 1, autoscale()
+    web.edit(**spec)
+    web.fleet = replace(web.fleet, is_frozen=True)
+    web.run(3)
+    assert (web.sent("create", "delete"), "CostLimit" in web.waits) == ([], True)

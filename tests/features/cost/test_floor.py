@@ -9,9 +9,10 @@ import pytest
 from controller.core import guard
 from controller.core.model.steps import Victim
 from controller.spec.values import Action
-from tests.features.cost.priced import LARGE, PricedFleet
+from tests.features.cost.priced import LARGE, PRICES, PricedFleet
 from tests.features.cost.test_substitutes import GROW, ShortFleet
 from tests.harness.running_fleet import NEW, pools, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
 
@@ -95,3 +96,14 @@ def test_pool_that_gets_a_name() -> None:
     web.edit(**pools(NEW, main=6))
     web.run(5)
     assert [one.serving for one in web.sent("delete")] == [3]
+
+
+def test_override_during_a_rollout() -> None:
+    """The guard lets a marked VM go whose pool is overridden to 0, although the limit keeps another pool below its replicas."""
+    web = ScalingFleet(**pools(a=1, b=1), update=quick(maxUnavailable=0))
+    web.services, web.missing = replace(web.services, prices=PRICES), 2
+    web.edit(**pools(NEW, a=1, b=2), limits={"maxHourlyCost": 2})
+    web.until(lambda: web.disruption_records, 5)
+    web.scale(0)
+    web.until(lambda: web.sent("delete"), 5)
+    assert web.names("delete") == [vm(1)]

@@ -15,7 +15,7 @@ from providers.operations import TagChange
 from providers.simulated.world.scenario import ZoneOutage
 from tests.features.cost.priced import LARGE, PRICES, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
-from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
@@ -196,3 +196,25 @@ def test_held_vm_in_an_excluded_zone() -> None:
     web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
     web.run(15)
     assert web.names("delete") == []
+
+
+def test_substitute_of_a_substitute() -> None:
+    """If the helper of a restart is replaced itself, the new VM gets no place of its own."""
+    web = ShortFleet(update=quick(maxSurge=3), drain={"timeoutMinutes": 30})
+    web.edit(replicas=6, operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: vm(4) in web.serving, 10)
+    web.ask(vm(4))
+    web.until(lambda: vm(5) in web.vms, 10)
+    web.until(lambda: web.sent("restart") and set(web.vms) == web.original, 120)
+
+
+def test_lost_surplus_keeps_its_money() -> None:
+    """No other pool gets the money of a surplus VM in a lost zone, which is not deleted and will return."""
+    web = PricedFleet(6, repair=GROW, **pools(a=6, b=0))
+    web.missing = 6
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage("2", now, now + 3600))
+    web.hold(*web.vms)
+    web.edit(**pools(a=4, b=2))
+    web.run(8)
+    assert (web.sent("create"), "CostLimit" in web.waits) == ([], True)
