@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE, is_forbidden
 from controller.core.disruption.disruption_records import is_busy
-from controller.core.disruption.pace import read_pace
+from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
@@ -23,6 +23,7 @@ from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.rollout_notes import OUTAGES, WAITING
 from controller.core.status.spec_match import REFUSED, is_moving, will_change
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -36,22 +37,66 @@ _FOR_PROMISES = frozenset({Prevented.PROMISE})
 _FOR_PLACES = _FOR_PROMISES | REFUSED
 _FOR_VMS = frozenset({Prevented.AVAILABILITY, Prevented.QUORUM})
 _FOR_WORK = frozenset({Prevented.BUDGET, Prevented.OTHER_ZONE, Prevented.ROLLOUT_STEP})
+_FOR_FLEETS = frozenset({Prevented.WAVE, Prevented.FLEETS_ROLLING})
+_POSTPONED = frozenset({Prevented.SUSPENDED, Prevented.TEMPLATE_UNKNOWN})
 _WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 """Waits that only a change of the fleet itself can end."""
+
+
+def goes_on(plan: Plan, now: datetime) -> bool:
+    """Whether the VMs of a fleet are changing, or soon will without a person. Then what is in its way may not last.
+
+    A gate or a job does not count: either may take days.
+    """
+    ends = {*(rollout.until for rollout in plan.rollouts), *plan.grace_ends} - _retries(plan)
+    ends_soon = any(end and end <= now + PROGRESS_DEADLINE for end in ends)
+    # A VM that has just failed gets its turn when it has had time to recover.
+    free = (work for work in plan.disruptions if not (work.needs_person or is_forbidden(work)))
+    recent = _recently_down(plan, now)
+    is_soon_due = any(work.instance in recent for work in free)
+    return _is_in_progress(plan) or plan.awaits_start or ends_soon or is_soon_due
+
+
+def awaits_job(plan: Plan) -> bool:
+    """Whether a scale-in continues when a job has ended."""
+    return any(blocked.reason is Prevented.BUSY for blocked in plan.obstacles)
+
+
+def replaced_later(plan: Plan) -> set[str]:
+    """Return the VMs whose replacement waits only for a time, or for other fleets that go on."""
+    no_ends = {None, *_retries(plan)}
+    return {
+        work.instance
+        for work in plan.disruptions
+        if work.action is Action.REPLACE and work.waits
+        if work.waits.passes or work.waits.until not in no_ends
+    }
+
+
+def _recently_down(plan: Plan, now: datetime) -> set[str]:
+    """Return the VMs that may still recover. The scale set has only the oldest times, so to a command all others look recent."""
+    times = sorted((found.since, name) for name, found in plan.not_available.items() if found.since)
+    return {name for since, name in times[:MAX_NOT_SERVING] if now < since + PROGRESS_DEADLINE}
 
 
 def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     """Return the wait that keeps a fleet from its spec, with what is missing; None while it may end by itself."""
     # A scale-in does not wait for the work that a person has to continue.
     waits = list(_blocked_within(plan) if _is_explained(plan) else _waits(plan))
-    if not waits or plan.awaits_approval:
+    if plan.awaits_approval:
         return None
+    if not waits:
+        # While a missing VM is tried again, the plan shows no obstacle.
+        is_retry = _repeats(plan, context.memory.half_open) and _only_tries_again(context, plan)
+        return context.memory.lasting_wait if is_retry else None
     missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
     if _is_in_progress(plan):
         if not _only_tries_again(context, plan):
             return None
         return context.memory.lasting_wait or _with_cause(context, plan, waits, missing)
-    if any(end > context.now for end in _ends(context, plan, missing)):
+    has_end = plan.awaits_start or any(end > context.now for end in _ends(context, plan, missing))
+    is_behind_job = awaits_job(plan) and all(wait.reason in _FOR_WORK for wait in waits)
+    if has_end or is_behind_job or _awaits_event(context, plan, missing):
         return None
     return _with_cause(context, plan, waits, missing)
 
@@ -105,10 +150,31 @@ def _blocked_within(plan: Plan) -> Iterator[Blocked]:
 
 
 def _is_in_progress(plan: Plan) -> bool:
-    awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
-    is_unsettled = plan.undecided or plan.unsettled or plan.rollout is not None
+    # The next plan continues from what this one records.
+    is_recorded = plan.rollout is not None or plan.leaving is not None
+    is_unsettled = plan.undecided or plan.unsettled or is_recorded
     in_flight = any(work.is_in_flight for work in plan.disruptions)
-    return bool(is_moving(plan) or in_flight or awaits_gate or is_unsettled)
+    # A VM on its way into or out of a warm pool changes the members, too.
+    is_warming = plan.creates or set(plan.warming) - {blocked.instance for blocked in plan.blocked}
+    waits = (*plan.obstacles, *(work.waits for work in plan.disruptions if work.is_outstanding))
+    is_delayed = any(map(_ends_soon, filter(None, waits)))
+    return bool(is_moving(plan) or in_flight or is_warming or is_delayed or is_unsettled)
+
+
+def _ends_soon(wait: Blocked) -> bool:
+    awaits_new_voter = wait.reason is Prevented.QUORUM and wait.until is not None
+    return wait.reason is Prevented.OPEN_SERIAL or awaits_new_voter
+
+
+def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> bool:
+    """Whether a gate or an announced eviction is awaited, or a VM that does not serve is replaced after other fleets."""
+    awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
+    notices, names = context.observed.notices, {member.name for member in missing}
+    return awaits_gate or any(
+        (work.reason is Reason.EVICTION_NOTICE and notices and notices.by_vm)
+        or (work.instance in names and work.waits and work.waits.reason in _FOR_FLEETS)
+        for work in plan.disruptions
+    )
 
 
 def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
@@ -137,8 +203,14 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
         if failure and created and created < long_ago and member.name in plan.victims:
             return f"the creation of {member.name} has failed: {failure.code}"
     repeated = [refusal for refusal in context.memory.half_open if refusal.failures > 1]
-    is_retry = (any(_tries(step, refusal) for refusal in repeated) for step in plan.creates)
-    return f"Azure keeps refusing it: {repeated[0].code}" if plan.creates and all(is_retry) else ""
+    is_retry = plan.creates and _repeats(plan, repeated)
+    return f"Azure keeps refusing it: {repeated[0].code}" if is_retry else ""
+
+
+def _repeats(plan: Plan, refusals: Sequence[UnavailableOffering]) -> bool:
+    """Whether VMs are being created, and the plan asks only for what was refused."""
+    is_retry = (any(_tries(step, refusal) for refusal in refusals) for step in plan.creates)
+    return bool(refusals and (plan.creates or plan.creating) and all(is_retry))
 
 
 def _tries(step: Create, refusal: UnavailableOffering) -> bool:
@@ -148,33 +220,36 @@ def _tries(step: Create, refusal: UnavailableOffering) -> bool:
 
 def _is_explained(plan: Plan) -> bool:
     """Whether the work has stopped for a reason that is reported already, such as a pause or a drain that is stuck."""
-    needs_person = any(work.needs_person and work.is_outstanding for work in plan.disruptions)
+    # A rollout reports only what its most advanced VM waits for.
+    others = (work for work in plan.disruptions if work.reason is not Reason.DRIFTED)
+    needs_person = any(work.needs_person and work.is_outstanding for work in others)
     return needs_person or not will_change(plan)
 
 
-def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
-    """Yield the times before which the fleet may go on by itself.
+def _retries(plan: Plan) -> set[datetime | None]:
+    """Return the next attempts at creations that Azure has refused. They end no wait: there is always another one."""
+    uncreated = (blocked for blocked in plan.blocked if blocked.instance is None)
+    retries = {blocked.until for blocked in uncreated if blocked.reason not in _POSTPONED}
+    return retries | {wait.until for wait in _waits(plan) if wait.reason in _FOR_PLACES}
 
-    The next attempt at a creation that Azure has refused is none: there is always another one.
-    """
-    retries = {blocked.until for blocked in plan.blocked if blocked.instance is None}
-    retries |= {wait.until for wait in _waits(plan) if wait.reason in _FOR_PLACES}
-    ends = (*plan.continues_at, *(blocked.until for blocked in plan.obstacles))
-    yield from (end for end in ends if end and end not in retries)
+
+def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
+    """Yield the times before which the fleet may go on by itself."""
+    ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
+    yield from filter(None, ends - _retries(plan))
     # A VM counts again when its unanswered delete request can no longer arrive.
     yield from (sent + LATE_REQUEST for _, sent in context.memory.unanswered_deletes if sent)
     if not _only_tries_again(context, plan):
         # Work that has just begun gets time.
         streaks = read_pace(context.observed).streaks
         yield from (streak.changed_at + PROGRESS_DEADLINE for streak in streaks)
-    successors = _missing_successors(plan, missing)
+    # The age of a successor tells enough, also to a command that sees it for the first time.
+    may_recover = _recently_down(plan, context.now).difference(_missing_successors(plan, missing))
     for member in missing:
         found = context.availability[member.name]
         if is_off_on_purpose(context, member):
             continue
-        # The age of a successor tells enough, also to a command that sees it for the first time.
-        may_recover = found.since is not None and member.name not in successors
-        if may_recover or found.is_starting or is_busy(member.instance):
+        if member.name in may_recover or found.is_starting or is_busy(member.instance):
             yield context.since(member) + PROGRESS_DEADLINE
         if not found.is_available and member.instance.created_at:
             yield member.instance.created_at + progress_deadline(context.fleet)

@@ -26,7 +26,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phrases import counted, some
 from controller.core.model.pools import assign_pools
-from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
 from controller.core.model.tags import UNAVAILABLE_SIZES
 from controller.core.rollout import rollout_notes
@@ -49,6 +49,7 @@ MIGRATING = "Migrating"
 CANNOT_BE_CHANGED = "CannotBeChanged"
 APPROVAL_NEEDED = "ApprovalNeeded"
 DRAINED = "InstancesDrained"
+UNHEALTHY = "InstancesUnhealthy"
 AVAILABILITY_UNKNOWN = "AvailabilityUnknown"
 
 _OUTSIDE_SOURCES = frozenset(
@@ -195,8 +196,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
     if not plan.desired:
         return {}
     now: datetime = observed.observed_at
-    leaving = {*plan.undeleted_failures, *plan.victims}
-    leaving.update(one.instance for one in plan.disruptions if _is_automatic(one))
+    leaving = {*plan.undeleted_failures, *plan.victims, *_in_hand(plan)}
     found: dict[Phase, list[str]] = {}
     for member in observed.abnormal:
         phase = classify(member.instance, now)
@@ -208,6 +208,22 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         if judged.is_unconfirmed and judged.is_overdue(now) and is_kept:
             found.setdefault(Phase.RUNNING, []).append(name)
     return {phase: tuple(names) for phase, names in found.items()}
+
+
+def _in_hand(plan: Plan) -> set[str]:
+    """Return the VMs that Evenkeel will repair, replace, change or delete without a person, now or when their turn comes."""
+    stopped = {one.pool for one in plan.rollouts if one.held or one.stuck or one.idle}
+    rolling = set(plan.rolling)
+
+    def is_in_hand(work: Disruption) -> bool:
+        if work.stage is Stage.RESTING:
+            is_repair = work.reason in REPAIRS
+            return is_repair and work.instance in rolling and work.pool not in stopped
+        is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
+        return _is_automatic(work) and not (is_later and work.pool in stopped)
+
+    delayed = {one.instance for one in plan.obstacles if one.instance and one.reason in SELF_ENDING}
+    return delayed | {work.instance for work in plan.disruptions if is_in_hand(work)}
 
 
 def _is_automatic(one: Disruption) -> bool:
@@ -237,11 +253,16 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(
             DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
         )
-    stuck = [
-        one for one in plan.disruptions if one.needs_person and one.reason is not Reason.DRIFTED
-    ]
-    first = min(stuck, key=lambda one: one.stage is Stage.PENDING, default=None)
-    if first and first.waits and (first.is_outstanding or first.stage is Stage.RESTING):
+    in_hand = _in_hand(plan)
+    stuck = (
+        work
+        for work in plan.disruptions
+        if work.needs_person and work.reason is not Reason.DRIFTED and work.instance not in in_hand
+        # Azure does the maintenance in the end, but nobody else replaces a VM that is too old.
+        if work.is_outstanding or work.stage is Stage.RESTING or work.reason is Reason.EXPIRED
+    )
+    first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
+    if first and first.waits:
         yield _stall_of(first, first.waits, observed.observed_at)
 
 
@@ -393,11 +414,11 @@ def _unhealthy(plan: Plan, now: datetime) -> Iterator[Mismatch]:
     ]
     if plan.desired and names:
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} unhealthy"
-        handled = {work.instance for work in plan.disruptions if _is_automatic(work)}
+        handled = _in_hand(plan)
         times = (plan.not_available[name].since for name in names if name not in handled)
         is_overdue = any(since and now - since >= PROGRESS_DEADLINE for since in times)
         is_idle = not (is_changing(plan) and will_change(plan))
-        yield Mismatch("InstancesUnhealthy", words, stalls=is_overdue and is_idle)
+        yield Mismatch(UNHEALTHY, words, stalls=is_overdue and is_idle)
 
 
 def _migration(plan: Plan) -> Iterator[Mismatch]:
@@ -411,6 +432,9 @@ def _unadmitted(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         names, first = [one.instance or "" for one in plan.unadmitted], plan.unadmitted[0]
         words = f"{some(names)} {'is' if len(names) == 1 else 'are'} not admitted: {first.detail}"
         stalls = all(one.until and one.until <= observed.observed_at for one in plan.unadmitted)
+        # The hook is not to blame for VMs that are down, and their replacement may bring the majority back.
+        down = {name for name, found in plan.not_available.items() if found.is_unavailable}
+        stalls = stalls and not set(names) <= down & _in_hand(plan)
         words += "; no majority is admitted, so check the hook and the database" * stalls
         lasting = set(names) <= set(needing_person(observed, plan).get(Phase.RUNNING, ()))
         yield Mismatch(first.reason.value, words, lasting, stalls=stalls)
@@ -469,7 +493,7 @@ def _unconfirmed(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     for cause, names in by_cause.items():
         lasting = overdue.issuperset(names)
         # A rollout would wait for such a source without end.
-        stalls = lasting and plan.not_available[names[0]].is_unheard and not is_moving(plan)
+        stalls = lasting and plan.not_available[names[0]].is_unheard
         yield Mismatch(
             AVAILABILITY_UNKNOWN, f"{some(names)}: {cause}", lasting, unknown=True, stalls=stalls
         )

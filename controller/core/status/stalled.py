@@ -6,13 +6,16 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
 from controller.core.model.events import EventReason
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import SELF_ENDING, Prevented
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import rollout_notes
+from controller.core.status.lasting_waits import awaits_job, goes_on, replaced_later
 from controller.core.status.spec_match import (
     APPROVAL_NEEDED,
     DRAINED,
     INSTANCES_NEED_PERSON,
+    REFUSED,
+    UNHEALTHY,
     is_changing,
     is_moving,
     will_change,
@@ -21,23 +24,20 @@ from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
+    from datetime import datetime
 
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
     from controller.core.status.spec_match import Mismatch
     from controller.spec.values import Fleet
 
-_PASSING = frozenset(
-    {
-        Prevented.AVAILABILITY,
-        Prevented.QUORUM,
-        Prevented.PROMISE,
-        Prevented.OPEN_SERIAL,
-        Prevented.MAX_DELETE,
-        Prevented.NOT_ADMITTED,
-        Prevented.BUSY,
-    }
-)
+_PASSING = SELF_ENDING | {
+    Prevented.AVAILABILITY,
+    Prevented.QUORUM,
+    Prevented.PROMISE,
+    Prevented.MAX_DELETE,
+    Prevented.NOT_ADMITTED,
+}
 """Obstacles that may end without a person, at an unknown time. ``lasting_waits`` finds those that do not."""
 
 _LACK_OF_ROOM = frozenset(
@@ -49,9 +49,22 @@ _LACK_OF_ROOM = frozenset(
         Prevented.DOMAIN_CAP,
         Prevented.SPREAD,
         Prevented.COST_LIMIT,
+        Prevented.OVERSHOOT,
     }
 )
-"""Obstacles that may end when another VM of the fleet is gone."""
+"""Obstacles that may end when another VM of the fleet is gone or serves."""
+
+_BROKEN_VMS = frozenset(
+    {
+        *INSTANCES_NEED_PERSON,
+        UNHEALTHY,
+        Prevented.NOT_SERVING,
+        Prevented.REPAIR_FAILED,
+    }
+)
+"""Mismatches that end if other work deletes or replaces their VMs. ``NeedsAttention`` names these VMs meanwhile."""
+
+_UNTIL_VMS_CHANGE = _BROKEN_VMS | (_LACK_OF_ROOM - REFUSED)
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
@@ -63,13 +76,15 @@ REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
 """A new VM has not served for long, so the VM that it should replace is kept."""
 
 
-def stalled_condition(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) -> Condition:
+def stalled_condition(
+    fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch], now: datetime
+) -> Condition:
     """Return whether a fleet is stalled, and why."""
     if is_observe_only(fleet):
         # A suspended or released fleet must not change, and its owner may have stopped VMs or started another controller.
         words = "the spec asks for no changes"
         return Condition("Stalled", ConditionStatus.FALSE, OBSERVE_ONLY, words)
-    for reason, words in _stalls(plan, mismatches):
+    for reason, words in _stalls(plan, mismatches, now):
         return Condition("Stalled", ConditionStatus.TRUE, reason, words)
     words = "no change waits for manual action"
     if any(rollout.held and not rollout.is_rolled_back for rollout in plan.rollouts):
@@ -77,14 +92,17 @@ def stalled_condition(fleet: Fleet, plan: Plan, mismatches: Sequence[Mismatch]) 
     return Condition("Stalled", ConditionStatus.FALSE, "Moving", words)
 
 
-def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, str]]:
+def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterator[tuple[str, str]]:
     """Yield each reason with its message. A cause comes before what follows from it."""
     if plan.approval is not None and plan.awaits_approval:
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
-    passing = _PASSING | _LACK_OF_ROOM if _may_free_room(plan) else _PASSING
+    continues = goes_on(plan, now)
     for blocked in () if plan.steps else plan.obstacles:
-        if blocked.until is None and blocked.reason not in passing:
+        has_no_end = blocked.until is None and blocked.reason not in _PASSING
+        if has_no_end and not _may_be_cleared(blocked, plan, continues=continues):
             yield blocked.reason.value, _with_subject(blocked)
+    if continues:
+        mismatches = [found for found in mismatches if found.reason not in _UNTIL_VMS_CHANGE]
     stalling = [
         (found.reason, found.message)
         for found in mismatches
@@ -103,11 +121,19 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch]) -> Iterator[tuple[str, s
     yield from _locked_work(plan)
 
 
-def _may_free_room(plan: Plan) -> bool:
-    """Whether a VM is being deleted or drained for that, or a new one is about to serve, so that another may go."""
-    in_flight = (work for work in plan.disruptions if work.is_in_flight)
-    is_draining = any(work.action is Action.REPLACE for work in in_flight)
-    return bool(plan.deleting or is_draining or plan.creating or plan.awaits_start)
+def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:
+    """Whether other work may free the room, replace this VM, or let another go in place of it."""
+    if blocked.reason not in _LACK_OF_ROOM:
+        is_replaced = blocked.instance in replaced_later(plan)
+        return is_replaced or (continues and blocked.instance is not None)
+    if plan.observed >= plan.desired:
+        return continues or awaits_job(plan)
+    # Missing VMs are reported at once, unless a VM is about to go.
+    is_draining = any(
+        work.is_in_flight and work.action is Action.REPLACE for work in plan.disruptions
+    )
+    is_recorded = plan.leaving is not None
+    return bool(plan.deleting or is_draining or is_recorded or plan.creating or plan.unsettled)
 
 
 def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:

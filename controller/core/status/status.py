@@ -147,7 +147,8 @@ def compute_status(fleet: Fleet, observed: Observed, plan: Plan) -> Status:
     written, fleet = fleet, with_counts(as_it_exists(fleet, observed.scale_set), observed)
     running = running_vms(fleet, observed, plan)
     mismatches = find_mismatches(written, observed, plan, running)
-    stalled, unavailable = stalled_condition(fleet, plan, mismatches), plan.companions.unavailable
+    stalled = stalled_condition(fleet, plan, mismatches, observed.observed_at)
+    unavailable = plan.companions.unavailable
     return Status(
         fleet=fleet.title,
         desired=plan.desired,

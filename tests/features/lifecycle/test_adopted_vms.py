@@ -449,3 +449,57 @@ def test_failed_vm_waits_for_approval() -> None:
     web.edit(adopt=["anna"])
     web.until(lambda: web.rollout.state == "RolledBack", 40)
     assert web.plan.awaits_approval
+
+
+def test_vm_being_adopted_is_no_proof() -> None:
+    """An edit that comes with the adoption of a pool's only VM is rolled back when later VMs fail with it."""
+    web = RunningFleet(replicas=0, update=quick())
+    web.region.add(BadTemplate(image=BROKEN))
+    create_by_hand(web, "anna", "1", {})
+    web.edit(BROKEN, replicas=1, adopt=["anna"])
+    web.run(3)
+    web.edit(replicas=3)
+    web.until(lambda: web.rollout.state == "RolledBack", 40)
+
+
+def test_untried_version_is_not_proven() -> None:
+    """A version of a followed image that reaches no VM, because all are adopted and stay, is rolled back when later VMs fail with it."""
+    web = adopted(
+        template=template("latest"), update=quick(image={"follow": True, "minAgeDays": 0})
+    )
+    web.region.add(BadTemplate(image="30.0.1"))
+    web.region.publish_image("30.0.1")
+    web.run(3)
+    web.region.add(BadTemplate(image="30.0.2"))
+    web.region.publish_image("30.0.2")
+    web.run(3)
+    assert (web.rollout.state, web.rollout.image_version) == ("Done", "30.0.2")
+    web.edit(replicas=5)
+    web.until(lambda: web.rollout.state == "RolledBack" and len(web.serving) == 5, 60)
+
+
+def test_change_in_place_awaits_no_approval() -> None:
+    """A VM that a change in place has broken gets the earlier template back, although its deletion waits for an approval."""
+    web = RunningFleet(update=quick())
+    web.region.add(BadTemplate(contains="broken"))
+    create_by_hand(web, "anna", "1", {})
+    web.edit(template=template(userData={"inline": "broken"}))
+    web.until(lambda: web.sent("userData"))
+    web.edit(adopt=["anna"])
+    web.until(lambda: web.rollout.state == "RolledBack" and len(web.serving) == 4, 40)
+    assert web.plan.awaits_approval
+    assert not web.sent("delete")
+
+
+def test_replacement_ends_no_wait_for_approval() -> None:
+    """An adopted VM that makes its pool too large is kept until the approval, because with its successor none would be needed."""
+    web = RunningFleet(update=quick(), adoptionPolicy="Replace")
+    create_by_hand(web, "anna", "1", image("0.9.0"))
+    web.edit(replicas=4, adopt=["anna"])
+    web.until(lambda: web.sent("create"))
+    web.edit(replicas=3)
+    web.run(15)
+    assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
+    web.approve()
+    web.converge()
+    assert (len(web.vms), "anna" in web.vms) == (3, False)

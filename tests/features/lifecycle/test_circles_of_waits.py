@@ -61,6 +61,41 @@ def test_silent_vm_takes_the_step() -> None:
     assert web.names("delete") == [silent]
 
 
+def test_vm_without_quota_holds_no_step() -> None:
+    """Regular VMs that can get no successor leave the step to a Spot VM, and then the rollout is stuck and names the quota."""
+    web = RunningFleet(update=NO_SURGE, spot={"baseRegular": 2, "evictionPolicy": "Delete"})
+    web.scenario(quotas={"cores": 0})
+    web.skip(A_DAY)
+    web.edit(NEW)
+    web.until(lambda: web.stalled, 30)
+    assert (web.images[NEW], web.stalled, web.waits) == (1, "RolloutStuck", {"Quota"})
+
+
+def test_impossible_restart_holds_no_place() -> None:
+    """A restart that a stopped VM rules out leaves the budget and the step of a rollout to a VM that can be replaced."""
+    web = RunningFleet(update=quick(maxSurge=1))
+    web.missing = 1
+    web.skip(A_DAY)
+    web.by_hand(vm(3), PowerOperation.DEALLOCATE)
+    web.ask(vm(1), action=Action.RESTART)
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"), 20)
+    assert (web.names("delete"), web.sent("restart")) == ([vm(2)], [])
+
+
+def test_changed_vm_keeps_its_step() -> None:
+    """A VM that has got a part of a change in place counts against the step, also while a request for it cannot proceed."""
+    web = RunningFleet(replicas=4, update=quick(30, maxSurge=3))
+    web.missing = 2
+    web.edit(template=template(userData={"inline": "new"}))
+    web.until(lambda: web.sent("userData"))
+    (first,) = web.names("userData")
+    web.by_hand(vm(4), PowerOperation.DEALLOCATE)
+    web.ask(first, action=Action.RESTART)
+    web.run(15)
+    assert web.names("userData") == [first]
+
+
 def test_operation_stops_in_a_meltdown() -> None:
     """While all voters fail their probe, an operation stops at the first, because nothing shows that a VM survives it."""
     web = RunningFleet(quorum={})
@@ -126,6 +161,15 @@ def test_surge_passes_to_a_silent_vm() -> None:
     assert web.names("delete") == [by_pool["front"], by_pool["back"]]
 
 
+def test_leftover_vm_uses_the_surge() -> None:
+    """While the additional VM of a restart in one pool is being drained, another pool gets none."""
+    web = RunningFleet(**pools(a=1, b=1), update=quick(maxSurge=1), drain=DRAIN)
+    web.edit(operations=[RESTART])
+    web.converge()
+    assert max(done.zones.total() for done in web.passes) == 3
+    assert len(web.sent("restart")) == 2
+
+
 def test_scale_in_undoes_no_restart() -> None:
     """A scale-in that the floor stops does not take over the drain of a restart, only to undo it."""
     web = SlotFleet(drain=DRAIN)
@@ -159,3 +203,31 @@ def test_scale_in_awaits_a_requested_drain() -> None:
     web.edit(replicas=2)
     web.run(8)
     assert web.kinds(vm(1)) == ["drain", "delete"]
+
+
+@pytest.mark.parametrize("reason", ["Expired", "Misplaced"])
+def test_replacement_ends_a_failed_repair(reason: str) -> None:
+    """A dead VM that is due for replacement after its repair has failed is replaced, and not restarted again."""
+    web = RunningFleet(replicas=6, repair={"actions": ["Restart"], "graceMinutes": 1})
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.stalled == "RepairFailed", 40)
+    web.skip(A_DAY)
+    if reason == "Expired":
+        web.edit(update=quick(expireAfterDays=1))
+    else:
+        placement = {"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]}
+        web.edit(placement=placement, rebalance={"cooldownMinutes": 1})
+    web.until(lambda: vm(1) not in web.vms, 20)
+    assert web.names("restart") == [vm(1)]
+
+
+def test_blocked_replacement_keeps_a_failed_repair() -> None:
+    """A dead VM that has expired and can get no successor is restarted only once."""
+    repair = {"actions": ["Restart"], "graceMinutes": 1}
+    web = RunningFleet(replicas=6, repair=repair, update=quick(expireAfterDays=1))
+    web.scenario(quotas={"cores": 0})
+    web.skip(A_DAY)
+    web.region.make_unhealthy(vm(1))
+    web.run(30)
+    assert web.names("restart", "delete") == [vm(1)]
+    assert "RepairFailed" in web.waits

@@ -247,12 +247,17 @@ def test_more_vms_than_the_record_can_list() -> None:
     assert sorted(web.names("restart")) == sorted([vm(serial) for serial in range(1, 31)] * 4)
 
 
-def test_operation_outlasts_the_tags() -> None:
-    """An operation continues after the scale set has lost its tags, with the VMs that have not had it."""
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_operation_outlasts_the_tags(*, is_removed: bool) -> None:
+    """After the scale set has lost its tags, an operation goes on with the VMs that have not had it, also if the spec lacked it then."""
     web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
     web.edit(operations=RESTART)
     web.until(lambda: web.sent("restart"))
     lose_tags(web)
+    if is_removed:
+        web.edit(operations=None)
+        web.converge()
+        web.edit(operations=RESTART)
     web.converge()
     assert web.names("restart") == [vm(1), vm(2), vm(3)]
 
@@ -376,6 +381,14 @@ def test_renamed_and_edited(*, crashes: bool) -> None:
         pass_without_scale_set(web)
     web.converge()
     assert web.images == {OLD: 1, NEW: 2}
+
+
+def test_renamed_pool_leaves_a_vm_behind() -> None:
+    """A renamed and edited pool is rolled out if one VM got the name before the scale set did, and another kept the former one."""
+    web = RunningFleet(update=quick(0, maxSurge=2), **pools(blue=2))
+    web.edit(**pools(NEW, front=1))
+    pass_without_scale_set(web)
+    web.until(lambda: web.images[NEW], 20)
 
 
 def test_renamed_and_edited_without_replicas() -> None:

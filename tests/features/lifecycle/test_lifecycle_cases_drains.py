@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -12,6 +13,8 @@ from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import TagChange, TrafficChange
+from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Transient
+from providers.middleware import Middleware
 from providers.simulated.region_file import encode
 from providers.simulated.world.scenario import (
     BadTemplate,
@@ -24,10 +27,14 @@ from providers.simulated.world.scenario import (
 )
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
+from tests.harness.slot_fleet import SlotFleet
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
     from pathlib import Path
+
+    from providers.middleware import Change
 
 pytestmark = pytest.mark.slow
 
@@ -329,6 +336,94 @@ def test_lost_tags_leave_no_vm_drained() -> None:
     assert web.kinds(vm(3)) == ["drain", "restore"]
 
 
+def drained_without_tags() -> RunningFleet:
+    """Return a fleet whose scale set has lost its tags after the drain of its third VM."""
+    web = RunningFleet(drain={"timeoutMinutes": 5})
+    web.missing = 1
+    web.ask(vm(3), action=Action.DRAIN)
+    web.until(lambda: web.sent("drain"))
+    web.write_tags({})
+    web.new_process()
+    return web
+
+
+@pytest.mark.parametrize("named", [1, 3])
+def test_command_hides_no_lost_drain(named: int) -> None:
+    """A lost drain is undone although a command is the first to write tags again."""
+    web = drained_without_tags()
+    web.write_tags({tags.LEAVING: f"{named}A/t"})
+    web.run(5)
+    assert vm(3) in web.serving
+
+
+def test_lost_drain_of_an_untagged_vm() -> None:
+    """A drained VM that has lost its tags together with the scale set gets connections when it is managed again."""
+    web = drained_without_tags()
+    owner = web.region.vm(vm(3)).tags[tags.OWNER]
+    web.by_hand(vm(3), TagChange({tags.OWNER: None}))
+    web.ask(vm(1), action=Action.START)
+    web.run(5)
+    assert vm(3) not in web.serving
+    web.by_hand(vm(3), TagChange({tags.OWNER: owner}))
+    web.run(10)
+    assert vm(3) in web.serving
+
+
+@dataclass(eq=False)
+class _FailingPool(Middleware):
+    """Fails reads or changes of backend pools once each. ``failed`` are the changes."""
+
+    on_reading: ProviderError | None = None
+    on_changing: ProviderError | None = None
+    failed: list[TrafficChange] = field(default_factory=list)
+
+    async def traffic(self, *arguments: Any) -> Any:
+        error, self.on_reading = self.on_reading, None
+        if error:
+            raise error
+        return await super().traffic(*arguments)
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[Any]]) -> Any:
+        if isinstance(change.request, TrafficChange) and self.on_changing and not self.failed:
+            self.failed.append(change.request)
+            raise self.on_changing
+        return await call_next()
+
+
+def test_lost_drain_outlasts_a_failed_read() -> None:
+    """Lost tags are not written again before the backend pool has shown which VMs are drained."""
+    web = drained_without_tags()
+    web.edit(replicas=4)
+    web.provider = _FailingPool(web.provider, on_reading=Transient("Busy", "try again"))
+    web.run(5)
+    assert vm(3) in web.serving
+
+
+def test_late_request_of_an_undone_drain() -> None:
+    """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
+    web = RunningFleet(drain={"timeoutMinutes": 5})
+    web.provider = pool = _FailingPool(web.provider, on_changing=OutcomeUnknown("Timeout", ""))
+    web.edit(replicas=2)
+    web.until(lambda: pool.failed)
+    web.edit(replicas=3)
+    web.run(4)
+    web.region.change_traffic(web.fleet.ref, *pool.failed)
+    web.converge(15)
+    assert len(web.serving) == 3
+
+
+def test_slot_gets_connections_after_a_refusal() -> None:
+    """The new VM of a slot is created although the drain of its NIC cannot be undone, and gets connections later."""
+    web = SlotFleet(drain={"timeoutMinutes": 1})
+    web.ask(web.slots["2"].name)
+    web.until(lambda: web.sent("delete"))
+    web.provider = pool = _FailingPool(web.provider, on_changing=Forbidden("NoRole", ""))
+    web.until(lambda: pool.failed)
+    assert web.sent("create")
+    web.converge()
+    assert len(web.serving) == 3
+
+
 def test_outage_ends_no_drain_early() -> None:
     """If all VMs become unhealthy during a drain, the drained VM is not deleted at once."""
     web = RunningFleet(update=quick(), drain={"timeoutMinutes": 10})
@@ -420,8 +515,8 @@ def test_no_deletion_while_another_returns() -> None:
     assert web.sent("delete")[0].serving == 3
 
 
-def test_no_drain_while_another_returns() -> None:
-    """A drain that is only recorded stops no connections until the VM that the floor needs back serves again."""
+def test_recorded_drain_is_withdrawn_first() -> None:
+    """If the floor needs one of two VMs back, that is the one whose drain is only recorded, and its connections are never stopped."""
     update = quick(maxSurge=2, maxUnavailable=0)
     web = RunningFleet(placement=ONE_ZONE, update=update, drain={"timeoutMinutes": 30})
     web.ask(vm(2))
@@ -431,8 +526,8 @@ def test_no_drain_while_another_returns() -> None:
         lambda: web.disruption_records.get(vm(1)) and web.disruption_records[vm(1)].drained_at
     )
     web.region.make_unhealthy(vm(4))
-    web.until(lambda: web.sent("restore"))
-    assert web.names("drain") == [vm(2)]
+    web.run(5)
+    assert (web.names("drain", "restore"), web.serving) == ([vm(2)], {vm(1), vm(3), vm(5)})
 
 
 def test_repeated_restart_holds_other_zones() -> None:
@@ -447,3 +542,18 @@ def test_repeated_restart_holds_other_zones() -> None:
     web.scenario(failures=())
     web.until(lambda: web.sent("restart"), 5)
     assert len(web.sent("restart")) == 1
+
+
+def test_recorded_drain_needs_its_place() -> None:
+    """A VM that recovers between the record of its drain and the first request waits for the budget like any other that serves."""
+    update = {"maxSurge": 0, "maxUnavailable": 1, "steps": []}
+    web = RunningFleet(update=update, drain={"timeoutMinutes": 10}, placement=ONE_ZONE)
+    web.missing = 2
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    web.edit(replicas=2, scaleIn={"remove": [vm(3)]})
+    web.hold(vm(3))
+    recorded = replace(web.disruption_records[vm(1)], key="2", is_provisional=True)
+    web.write_tags(web.tags | {tags.LEAVING: f"{recorded.text} {web.tags[tags.LEAVING]}"})
+    web.run(3)
+    assert web.names("drain") == [vm(1)]

@@ -251,8 +251,8 @@ def test_deallocated_vm_stops_no_patches() -> None:
     web = RunningFleet(placement=ONE_ZONE, template=DISKS)
     web.by_hand(vm(3), PowerOperation.DEALLOCATE)
     web.edit(operations=[PATCHES])
-    web.until(lambda: web.stalled == "Availability", 40)
-    assert web.requests == []
+    web.until(lambda: web.stalled == "InstancesStopped", 40)
+    assert (web.requests, web.disruption_records) == ([], {})
     web.edit(update={"maxSurge": 0, "maxUnavailable": 2})
     web.until(lambda: web.names("installPatches") == [vm(1), vm(2)], 40)
 
@@ -369,6 +369,26 @@ def test_unapproved_scale_in_leaves_none_drained(*, is_asked: bool) -> None:
     web.run(20)
     assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
     assert web.serving == set(web.vms)
+
+
+def test_restart_beside_an_unapproved_scale_in() -> None:
+    """A restart ends although a scale-in that waits for approval would choose its VM as soon as that is drained."""
+    web = RunningFleet(replicas=16, drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: vm(1) not in web.serving)
+    web.edit(replicas=1)
+    web.run(15)
+    assert (web.kinds(vm(1)), web.stalled) == (["drain", "restart", "restore"], "ApprovalNeeded")
+
+
+def test_scale_in_takes_over_recorded_drain() -> None:
+    """If an operation begins to drain a VM beside a scale-in, which then has to choose that one, both do not begin again for ever."""
+    web = RunningFleet(replicas=4, placement=ONE_ZONE, template=DISKS, drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.edit(replicas=3, operations=[{**RESTART, "members": [vm(3)]}])
+    web.converge(30)
+    assert len(web.vms) == 3
 
 
 def test_two_voters_get_no_restart() -> None:

@@ -159,6 +159,19 @@ def test_scale_in_keeps_a_proven_vm() -> None:
     assert web.images[OLD] == 1
 
 
+@pytest.mark.parametrize(("named", "left"), [(vm(99), 1), (None, 0)], ids=["outdated", "last"])
+def test_proven_vm_goes_only_by_name(named: str | None, left: int) -> None:
+    """A scale-in takes the last VM with the earlier template in place of a held one only if ``scaleIn.remove`` names it."""
+    web = RunningFleet(replicas=2, update=quick(60))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    old, new = sorted(web.vms)
+    web.hold(new)
+    web.edit(replicas=1, scaleIn={"remove": [named or old]})
+    web.run(4)
+    assert web.images[OLD] == left
+
+
 def test_paused_pool_grows_with_proven_template() -> None:
     """While a rollout is paused, a pool that has lost all its VMs is filled with the earlier template."""
     web = RunningFleet(replicas=2, update=quick(60))
@@ -320,3 +333,20 @@ def test_waiting_unhealthy_vm_lowers_no_floor() -> None:
     web.region.make_unhealthy(min(web.vms.keys() - web.disruption_records.keys()))
     web.run(20)
     assert len(web.serving) == 4
+
+
+def test_no_bake_time_beside_unhealthy_vm() -> None:
+    """While a new VM is unhealthy, others that serve start no bake time, so the record of the rollout is not written again and again."""
+    web = RunningFleet(update=quick(30, progressDeadlineMinutes=60))
+    # Without the earlier template, all new VMs get the new one: more than the step needs.
+    web.services = Services(web.hooks, MemoryTemplateStore())
+    web.new_process()
+    web.edit(NEW, replicas=5)
+    web.missing = 2
+    web.until(lambda: web.images[NEW] > 1)
+    web.run(5)
+    web.region.make_unhealthy(max(web.vms))
+    web.run(2)
+    web.forget()
+    web.run(5)
+    assert [one.report.plan.rollout for one in web.passes[1:] if one.report.plan.rollout] == []

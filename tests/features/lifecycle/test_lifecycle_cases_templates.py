@@ -317,6 +317,55 @@ def test_vm_resized_to_earlier_size_stays() -> None:
     assert web.requests == []
 
 
+@pytest.mark.parametrize("meanwhile", ["templates lost", "second edit", "undone edit"])
+def test_skipped_vm_gets_new_size(meanwhile: str) -> None:
+    """A VM that was on hold during an edit of the sizes is replaced when the hold ends, whatever has happened since."""
+    web = RunningFleet(update=quick(0))
+    web.hold(vm(1))
+    web.edit(sizes=[LARGE])
+    web.settle("Done")
+    if meanwhile == "templates lost":
+        web.services = Services(web.hooks, MemoryTemplateStore())
+        web.new_process()
+    elif meanwhile == "second edit":
+        web.edit(sizes=[LARGE, "Standard_D4s_v5"])
+    else:
+        web.edit(NEW)
+        web.one_pass()
+        web.edit(OLD)
+    web.settle("Done")
+    web.hold(vm(1), value=None)
+    web.until(lambda: vm(1) in web.names("delete"), 20)
+
+
+def test_many_skipped_vms_follow() -> None:
+    """Nine held VMs, none of them next to another, get the new size afterwards, although the earlier template is lost."""
+    web = RunningFleet(replicas=18, update=quick(0, maxSurge=9))
+    held = {vm(serial) for serial in range(1, 18, 2)}
+    web.hold(*held)
+    web.edit(sizes=[LARGE])
+    web.settle("Done")
+    web.services = Services(web.hooks, MemoryTemplateStore())
+    web.new_process()
+    web.hold(*held, value=None)
+    web.until(lambda: held.isdisjoint(web.vms), 30)
+
+
+def test_skipped_vm_resized_twice_stays() -> None:
+    """A held VM to which a person has given the new size is up to date, so a later resize does not get it replaced."""
+    web = RunningFleet(replicas=4, update=quick(0))
+    web.hold(vm(1), vm(2))
+    web.edit(sizes=[LARGE])
+    web.settle("Done")
+    resize(web, vm(1), LARGE)
+    web.run(2)
+    resize(web, vm(1), "Standard_D4s_v5")
+    web.forget()
+    web.hold(vm(1), vm(2), value=None)
+    web.run(15)
+    assert web.names("delete") == [vm(2)]
+
+
 def test_undone_edit_leaves_resized_vm() -> None:
     """An edit of user data that is undone after one pass does not replace a VM that a person had resized."""
     web = RunningFleet(replicas=2, update=quick(), template=with_data("A"))

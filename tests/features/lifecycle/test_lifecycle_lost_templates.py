@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core.model import tags
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
@@ -87,6 +88,38 @@ def test_edit_before_the_extensions() -> None:
     assert web.names("install") == [vm(2)]
 
 
+@pytest.mark.parametrize(("minutes", "installed"), [(1, [vm(2)]), (90, [])])
+def test_extensions_of_a_lost_template(minutes: int, installed: list[str]) -> None:
+    """A new VM whose template is lost gets the extensions of the spec, unless it may have been in use without them."""
+    web = RunningFleet(replicas=1)
+    web.edit(NEW, replicas=2)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0")
+    _lose_templates(web)
+    web.skip(minutes)
+    web.run(10)
+    assert web.names("install") == installed
+
+
+@pytest.mark.parametrize("update", [None, quick(30)], ids=["plain", "update"])
+@pytest.mark.parametrize("first", [{}, {"health": None}], ids=["again", "first"])
+def test_added_extension_spares_young_vms(first: dict[str, Any], update: object) -> None:
+    """A young VM whose lost template had no extension does not get the one that an edit adds."""
+    web = RunningFleet(replicas=0, template=template(**first))
+    web.edit(replicas=1)
+    web.converge()
+    web.edit(replicas=0, template=template(health=None))
+    web.converge()
+    web.new_process()
+    web.edit(replicas=1, update=update)
+    web.converge()
+    web.hold(vm(2))
+    _lose_templates(web)
+    web.edit(template=template(), replicas=2)
+    web.run(15)
+    assert web.names("install") == [vm(3)]
+
+
 @pytest.mark.parametrize("health", [{}, {"health": None}])
 def test_lost_update_block_keeps_the_templates(health: dict[str, Any]) -> None:
     """A rollout can be undone after a merge has lost ``update`` for a while; when that is removed afterwards, no template stays stored."""
@@ -103,3 +136,33 @@ def test_lost_update_block_keeps_the_templates(health: dict[str, Any]) -> None:
     web.edit(update=None)
     web.run(12)
     assert not any(web.services.templates.versions.values())
+
+
+def test_skipped_vm_stays_outdated() -> None:
+    """A held VM whose template is not stored is replaced after its hold, also if another edit was undone meanwhile."""
+    web = RunningFleet(update=quick(0))
+    _lose_templates(web)
+    web.hold(vm(1))
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "Done")
+    web.edit("3.0.0")
+    web.one_pass()
+    web.edit(NEW)
+    web.hold(vm(1), value=None)
+    web.converge(30)
+    assert web.images == {NEW: 3}
+
+
+def test_repair_leaves_a_begun_rollback() -> None:
+    """A process without the earlier template begins no repair of a VM that another one has marked for the rollback."""
+    repair = {"actions": ["Restart"], "graceMinutes": 1}
+    web = RunningFleet(replicas=6, update=quick(30), repair=repair)
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.run(3)
+    web.command("undo")
+    web.write_tags(web.tags | {tags.LEAVING: "7d"})
+    web.region.make_unhealthy(vm(7))
+    _lose_templates(web)
+    web.run(5)
+    assert (web.sent("restart"), web.disruption_records[vm(7)].reason) == ([], "Drifted")

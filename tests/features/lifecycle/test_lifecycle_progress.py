@@ -491,3 +491,14 @@ def test_operation_waits_for_a_stopped_vm() -> None:
     web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
     web.run(3)
     assert web.stalled == "InstancesStopped", web.transcript()
+
+
+def test_end_of_work_is_no_stall() -> None:
+    """A fleet is not stalled in the pass that records that a patched VM serves again, so that its substitute can go."""
+    web = RunningFleet(replicas=1, drain={"timeoutMinutes": 1}, update={"maxSurge": 1})
+    web.edit(operations=[{"id": "patch", "do": "InstallPatches", "members": "all"}])
+    web.until(lambda: web.sent("installPatches"))
+    web.edit(drain=None)
+    web.skip(60)
+    web.until(lambda: web.stalled or web.sent("delete"))
+    assert web.stalled is None

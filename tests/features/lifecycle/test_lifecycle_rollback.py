@@ -353,3 +353,17 @@ def test_rollback_through_azure_adapter() -> None:
     web.until(lambda: web.rollout.state == "RolledBack")
     web.until(lambda: len(web.serving) == 2 and web.last.settled)
     assert web.images == {NEW: 2}
+
+
+def test_edit_of_sizes_proves_nothing() -> None:
+    """A template that has failed on the only VM is not proven by an edit of the sizes in a process without the earlier one."""
+    web = RunningFleet(replicas=1, update=quick(onFailure="Pause", maxSurge=0, maxUnavailable=1))
+    web.region.add(BAD)
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "Paused")
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.edit(sizes=["Standard_D2s_v5", "Standard_D4s_v5"])
+    web.run(2)
+    assert web.images == {NEW: 1}
+    assert web.rollout.state != "Done"

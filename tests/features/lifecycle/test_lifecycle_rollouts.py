@@ -405,3 +405,15 @@ def test_broken_vms_wait_for_their_hour() -> None:
         web.region.make_unhealthy(name)
     web.run(6)
     assert (web.rollout.stuck, "perHour" in web.rollout.waits) == (False, True), web.transcript()
+
+
+def test_update_is_added_with_an_edit() -> None:
+    """If ``update`` comes together with an edit while a VM is being set up, later VMs get the template of the spec."""
+    web = RunningFleet(replicas=2)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("create"))
+    web.edit(NEW, update=quick(0))
+    web.run(5)
+    web.edit(replicas=4)
+    web.run(3)
+    assert web.images == {OLD: 3, NEW: 1}

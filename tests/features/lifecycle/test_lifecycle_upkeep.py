@@ -361,3 +361,14 @@ def test_operations_neither_stop_nor_start(action: str) -> None:
     web.edit(operations=None, replicas=0)
     web.converge()
     assert web.vms == {}
+
+
+def test_halted_repair_takes_no_mark() -> None:
+    """A repair that a meltdown halts leaves the mark of a move alone, so the VM is not marked again and again."""
+    web = RunningFleet(replicas=2, repair={"actions": ["Replace"], "graceMinutes": 1}, rebalance={})
+    web.skip(120)
+    for name in web.vms:
+        web.region.make_unhealthy(name)
+    web.run(3)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
+    web.until(lambda: web.sent("create"), 5)

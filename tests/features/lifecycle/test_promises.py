@@ -11,7 +11,14 @@ from controller.core import guard
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health
-from providers.simulated.world.scenario import BadTemplate, CapacityLimit, TemplateOutcome
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+    TemplateOutcome,
+)
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
 from tests.harness.tangled_fleet import set_health
@@ -89,6 +96,45 @@ def test_vacated_place_in_a_full_zone() -> None:
     assert web.images == {NEW: 6}
 
 
+def test_additional_vm_fills_no_vacated_place() -> None:
+    """While a deleted VM has no successor, a restart gets no additional VM, which would stay in that place."""
+    web = Web(replicas=6, update=quick(maxUnavailable=1, maxSurge=1))
+    web.ask(vm(1))
+    web.fill("1", "2", "3")
+    web.until(lambda: web.sent("delete"))
+    web.fill(web.sent("delete")[0].zone, minutes=20)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
+    web.converge(180)
+    assert web.zones == EVEN
+
+
+def test_additional_vm_that_has_stayed() -> None:
+    """An additional VM that has got a place of its own is no longer the first to go in a scale-in."""
+    web = Web(replicas=4, update=quick())
+    (crowded, _), (scarce, _), _ = web.zones.most_common()
+    original = min(name for name, one in web.vms.items() if one.zone == scarce)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [original]}])
+    web.until(lambda: web.sent("create"))
+    web.edit(replicas=5, operations=None)
+    web.converge()
+    web.run(5)
+    assert (web.zones[scarce], web.zones[crowded]) == (2, 2)
+    web.edit(replicas=4)
+    web.converge()
+    assert vm(5) in web.vms
+
+
+def test_refused_untagging_waits() -> None:
+    """If Azure refuses to untag an additional VM that stays, the request is not repeated in each pass."""
+    web = Web(update=quick())
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: vm(4) in web.serving)
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, 99, instance=vm(4)),))
+    web.edit(replicas=4, operations=None)
+    web.run(8)
+    assert sum(bool(done.report.error_messages) for done in web.passes) == 1
+
+
 def test_slot_returns_to_its_zone() -> None:
     """A slot without disks waits for capacity in its own zone, although its next VM could be created in another."""
     web = Web(identity={"keep": ["address"]}, update=quick())
@@ -97,6 +143,24 @@ def test_slot_returns_to_its_zone() -> None:
     web.edit(NEW)
     web.converge(200)
     assert (web.zones, web.images) == (Counter("123"), {NEW: 3})
+
+
+def test_no_vm_tries_a_full_zone() -> None:
+    """Without a surge, a VM is not deleted while the only zone for its successor has refused the last VM; the wait has an end."""
+    web = Web(update=quick(0, maxSurge=0, maxUnavailable=1))
+    web.fill(web.vms[vm(1)].zone, room=1)
+    web.edit(replicas=6)
+    web.run(8)
+    web.edit(replicas=3)
+    web.run(8)
+    assert (len(web.vms), len(web.memory.half_open)) == (3, 1)
+    web.ask(vm(1))
+    web.run(5)
+    (work,) = web.plan.disruptions
+    assert (vm(1) in web.serving, work.waits.reason) == (True, "Promise")
+    assert "no VM that works is given up" in work.waits.detail
+    web.skip((work.waits.until - web.region.clock.now).total_seconds() / 60)
+    web.until(lambda: vm(1) not in web.vms, 5)
 
 
 def test_voter_in_full_zone_is_kept() -> None:
@@ -216,6 +280,21 @@ def test_scale_in_moves_only_needed_vms() -> None:
     assert (sorted(web.zones.values()), len(web.sent("create"))) == ([1, 2, 2], 1)
 
 
+def test_restarted_vm_needs_no_move() -> None:
+    """A scale-in from 4/2/2 to 2/2/2 creates no VM in the last zone just because one there is being restarted."""
+    web = Web(replicas=8, spare="Zone", update=quick(maxSurge=2))
+    first, second, third = ([name for name in web.vms if web.vms[name].zone == at] for at in "123")
+    web.ask(first[0])
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": third[:1]}])
+    web.until(lambda: len(web.disruption_records) == 2, 5)
+    for name in (*second[2:], *third[2:]):
+        web.region.delete_one(web.fleet.ref, name)
+    web.edit(replicas=4)
+    web.skip(15)
+    web.converge(30)
+    assert (web.zones, web.sent("create")) == (EVEN, [])
+
+
 def test_lower_count_empties_no_zone() -> None:
     """If the count falls while VMs wait for successors that a full zone cannot get, the VMs that go leave the zones even."""
     web = Web(replicas=6, update=quick(maxSurge="100%", steps=[]))
@@ -227,9 +306,10 @@ def test_lower_count_empties_no_zone() -> None:
     assert Counter(web.vms[name].zone for name in web.serving) == Counter("123")
 
 
-def test_scale_in_waits_for_a_restart() -> None:
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 1}], ids=["plain", "drained"])
+def test_scale_in_waits_for_a_restart(drain: Any) -> None:
     """The only VM of a zone is not deleted for being in the middle of a restart."""
-    web = Web(replicas=4)
+    web = Web(replicas=4, drain=drain)
     web.missing = 1
     alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
     web.ask(alone, action=Action.RESTART)
@@ -374,19 +454,43 @@ def test_broken_surplus_lowers_no_floor() -> None:
     assert min(request.serving for request in web.sent("delete")) == 3
 
 
-def test_silent_voter_keeps_its_zone() -> None:
-    """In a scale-in with a rollout, the only voter of a zone stays although it reports no health, and lowers no floor."""
+@pytest.mark.parametrize("is_full", [False, True], ids=["free", "full"])
+def test_silent_voter_keeps_its_zone(is_full: bool) -> None:
+    """In a scale-in with a rollout, the only voter of a zone reports no health. It stays until another one serves there."""
     web = Web(replicas=5, quorum={}, update=quick(0))
     web.skip(2000)
-    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    alone, zone = next(
+        (name, found.zone) for name, found in web.vms.items() if web.zones[found.zone] == 1
+    )
     set_health(web, alone, Health.UNKNOWN)
     web.run(20)
+    web.fill(*[str(zone)] * is_full)
     web.edit(NEW, replicas=3)
-    web.run(30)
-    assert (alone in web.vms, len(web.vms), web.stalled) == (True, 4, "Availability")
-    web.ask(alone)
+    if is_full:
+        web.until(lambda: web.stalled, 60)
+        web.fill()
+    web.until(lambda: alone not in web.vms)
+    assert zone in {web.vms[name].zone for name in web.serving}
     web.converge()
+    assert min(request.serving for request in web.sent("delete")) == 3
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+@pytest.mark.parametrize("surplus", [(), (vm(5), vm(6))], ids=["exact", "held-surplus"])
+def test_slots_wait_for_their_full_zone(surplus: tuple[str, ...]) -> None:
+    """A slot without disks waits for its full zone, and no further VM there is deleted, also not while the zone is tried again."""
+    update = quick(0, maxUnavailable=2)
+    web = Web(replicas=4 + len(surplus), identity={"keep": ["address"]}, update=update)
+    web.hold(*surplus)
+    web.edit(replicas=4)
+    others = set(web.vms) - {vm(1)}
+    assert web.vms[vm(1)].zone == web.vms[vm(4)].zone
+    web.fill(web.vms[vm(1)].zone)
+    web.ask(vm(1))
+    web.run(12)
+    web.ask(vm(4))
+    web.run(8)
+    assert web.serving == others
 
 
 def test_surplus_slot_stops_no_rollout() -> None:
@@ -396,3 +500,54 @@ def test_surplus_slot_stops_no_rollout() -> None:
     web.hold(vm(4))
     web.edit(NEW, replicas=3)
     web.until(lambda: web.images == {NEW: 3, OLD: 1}, 20)
+
+
+@pytest.mark.parametrize(
+    "outcome", [TemplateOutcome.NEVER_HEALTHY, TemplateOutcome.PROVISIONING_FAILS]
+)
+def test_silent_voter_outlasts_a_bad_image(outcome: TemplateOutcome) -> None:
+    """The only voter of a zone reports no health, and stays because the VMs that are created in its place fail."""
+    web = Web(replicas=5, quorum={}, update=quick(0))
+    web.skip(2000)
+    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    set_health(web, alone, Health.UNKNOWN)
+    web.region.add(BadTemplate(image=NEW, outcome=outcome))
+    web.skip(20)
+    web.edit(NEW, replicas=3)
+    web.until(lambda: web.rollout.is_rolled_back and NEW not in web.images, 60)
+    assert alone in web.vms
+
+
+def test_block_allows_a_successor_at_home() -> None:
+    """With ``Block``, a VM of an uneven pool is replaced in its own zone if the emptiest one would make the fleet uneven."""
+    web = Web(**pools(a=0, b=0), update=quick())
+    for full, counts in (
+        ("13", (2, 0)),
+        ("12", (3, 0)),
+        ("23", (3, 3)),
+        ("13", (3, 4)),
+        ("12", (3, 6)),
+    ):
+        web.fill(*full)
+        web.edit(**pools(a=counts[0], b=counts[1]))
+        web.converge()
+        web.skip(120)
+    web.fill()
+    web.edit(placement={**THREE_ZONES, "whenUnsatisfiable": "Block"})
+    old = next(name for name, found in web.vms.items() if found.zone == "2")
+    web.ask(old)
+    web.until(lambda: old not in web.vms, 15)
+    assert web.zones == {"1": 3, "2": 3, "3": 3}
+
+
+def test_stall_outlasts_each_attempt() -> None:
+    """A fleet whose vacated place stays full is stalled also while that is tried again, until a creation succeeds."""
+    web = Web(replicas=6, update=quick(maxUnavailable=1, maxSurge=1))
+    web.ask(vm(1))
+    web.fill("1", "2", "3")
+    web.until(lambda: web.stalled)
+    web.forget()
+    web.until(lambda: not web.stalled or len(web.sent("create")) > 2)
+    assert web.stalled
+    web.fill()
+    web.converge()

@@ -1,0 +1,196 @@
+"""A fleet that reaches its spec without a person is not stalled on the way."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from controller.core.model import tags
+from controller.core.model.hooks import HookResult
+from controller.core.model.spot_notices import NoticeType
+from providers.base import PowerOperation
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    CreationFault,
+    CreationOutcome,
+    RefusedChange,
+)
+from tests.features.autoscale.test_warm_pool import warm_fleet
+from tests.features.lifecycle.test_lifecycle_admission import group
+from tests.features.spot_notices.test_noticed_vms import SpotFleet
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
+from tests.harness.worker_fleet import WorkerFleet
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+pytestmark = pytest.mark.slow
+
+
+def stall_before(web: RunningFleet, is_reached: Callable[[], object]) -> str | None:
+    """Make passes until a condition holds or the fleet is stalled, and return the reason of that."""
+    web.until(lambda: web.stalled or is_reached())
+    return web.stalled
+
+
+def test_failed_creations_await_a_late_request() -> None:
+    """Failed creations that are kept only until no late request can arrive stop other creations, but stall nothing."""
+    web = RunningFleet(replicas=1)
+    web.scenario(
+        creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, times=3),),
+        failures=(CallFault(Call.CREATE, CallFailure.OUTCOME_UNKNOWN),),
+    )
+    web.edit(replicas=2)
+    assert stall_before(web, lambda: "Overshoot" in web.waits) is None
+    assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_busy_vm_goes_instead_of_held() -> None:
+    """A hold is not in the way of a scale-in that can take a busy VM when its job has ended."""
+    web = WorkerFleet()
+    web.jobs = dict.fromkeys(web.vms, 1)
+    web.hold(vm(3))
+    web.run(2)
+    web.edit(replicas=2)
+    web.run(2)
+    assert (web.waits, web.stalled) == ({"Busy"}, None)
+
+
+def test_hold_stalls_after_the_other_work() -> None:
+    """A hold stalls a scale-in only when the other VMs are gone."""
+    web = WorkerFleet()
+    web.hold(vm(1), vm(2))
+    web.edit(replicas=1)
+    assert stall_before(web, lambda: web.sent("delete")) is None
+    web.until(lambda: web.stalled == "Held", 10)
+
+
+def test_quota_during_patches() -> None:
+    """A second substitute that lacks quota is no stall while the first one lets the work go on."""
+    web = RunningFleet(update={"maxSurge": 2, "maxUnavailable": 0})
+    web.scenario(quotas={"cores": 8})
+    web.edit(operations=[{"id": "patch", "do": "InstallPatches", "members": "all"}])
+    assert stall_before(web, lambda: len(web.sent("installPatches")) == 2) is None
+
+
+def test_warm_vm_is_started_as_substitute() -> None:
+    """A VM that waits for a substitute from the warm pool stalls nothing."""
+    web = warm_fleet(update={"maxSurge": 1}, scaleIn={"how": "Deallocate"})
+    for name in ("first", "second"):
+        web.skip(30)
+        web.edit(operations=[{"id": name, "do": "Restart", "members": [vm(2)]}])
+        web.one_pass()
+        assert stall_before(web, lambda: web.last.converged) is None
+    assert web.sent("start")
+
+
+def test_eviction_is_awaited() -> None:
+    """A VM that is about to be evicted and can get no successor before stalls nothing."""
+    web = SpotFleet(replicas=1, update={"maxSurge": 0, "maxUnavailable": 1})
+    web.reporting = {vm(1): NoticeType.PREEMPT}
+    web.run(3)
+    assert (web.waits, web.stalled) == ({"Availability"}, None)
+
+
+def test_rollout_behind_delayed_maintenance() -> None:
+    """A rollout whose next VM first gets a maintenance that waits for ``perHour`` is no deadlock."""
+    web = RunningFleet(update=quick(perHour=1))
+    web.region.offer_maintenance(vm(3))
+    web.until(lambda: web.sent("delete"))
+    web.region.offer_maintenance(vm(1))
+    web.edit(NEW)
+    assert stall_before(web, lambda: web.minute > 30) is None
+
+
+def test_gate_hides_no_missing_quota() -> None:
+    """A fleet that lacks quota for its replicas is stalled, although a gate of its rollout has yet to answer."""
+    step = {"members": 1, "bakeMinutes": 1, "gate": "smoke"}
+    web = RunningFleet({"smoke": HookResult.PENDING}, update={"steps": [step]})
+    web.edit(NEW)
+    web.until(lambda: web.plan.hook_calls)
+    web.scenario(quotas={"cores": 6})
+    web.edit(replicas=6)
+    web.missing = 3
+    web.until(lambda: web.stalled == "Quota", 10)
+
+
+def test_patches_hide_no_missing_quota() -> None:
+    """A fleet that lacks quota for its replicas is stalled while a VM is being patched, which frees none."""
+    web = RunningFleet(update={"maxSurge": 0, "maxUnavailable": 1})
+    web.edit(operations=[{"id": "patch", "do": "InstallPatches", "members": "all"}])
+    web.until(lambda: web.sent("installPatches"))
+    web.scenario(quotas={"cores": 6})
+    web.edit(replicas=6)
+    web.missing = 3
+    web.until(lambda: web.stalled, 10)
+    assert (web.stalled, "InProgress" in web.waits) == ("Quota", True)
+
+
+def test_job_hides_no_hold() -> None:
+    """A scale-in that needs both a busy VM and a held one is stalled before the job ends."""
+    web = WorkerFleet()
+    web.jobs = dict.fromkeys(web.vms, 1)
+    web.hold(vm(1), vm(2))
+    web.edit(replicas=1)
+    web.until(lambda: web.stalled == "Held", 10)
+
+
+def test_paused_rollout_of_an_emptied_pool() -> None:
+    """A rollout that a refused change has paused stalls nothing once the spec wants no VMs."""
+    web = RunningFleet(update=quick(), drain={"timeoutMinutes": 1})
+    web.region.add(RefusedChange())
+    web.edit(template=template(userData={"inline": "new"}))
+    web.until(lambda: web.stalled == "NeedsReplacement")
+    web.edit(replicas=0)
+    web.one_pass()
+    assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_started_voter_is_awaited() -> None:
+    """A stall ends when the voter that was off for long runs again, and its hook has answered."""
+    web, _ = group(update=quick(0, maxSurge=0, maxUnavailable=1))
+    web.missing = 1
+    web.by_hand(vm(3), PowerOperation.POWER_OFF)
+    web.edit(NEW)
+    web.run(30)
+    assert web.stalled
+    web.by_hand(vm(3), PowerOperation.START)
+    web.skip(5)
+    web.one_pass()
+    assert (web.tags[tags.ADMITTED], web.stalled) == ("1 2 3", None)
+
+
+def test_hold_during_short_bake_time() -> None:
+    """A hold is no stall while a rollout is about to take its next step."""
+    web = RunningFleet(update=quick(5), **pools(front=3, back=1))
+    front, back = pools(NEW, front=3)["pools"][0], web.spec["pools"][1]
+    web.edit(pools=[front, back])
+    web.until(lambda: "must serve until" in web.said)
+    web.hold(*(name for name, found in web.vms.items() if found.tags[tags.POOL] == "back"))
+    web.edit(pools=[front, {**back, "replicas": 0}])
+    web.run(2)
+    assert ("Held" in web.waits, web.stalled) == (True, None)
+
+
+def test_surplus_worker_awaits_its_repair() -> None:
+    """A dead worker that a scale-in must keep stalls nothing, if a repair replaces it later."""
+    web = WorkerFleet(repair={"graceMinutes": 1, "actions": ["Replace"]}, replicas=2)
+    web.region.make_unhealthy(vm(2))
+    web.jobs[vm(2)] = None
+    web.given_up = {vm(2)}
+    web.edit(replicas=1)
+    assert stall_before(web, lambda: web.minute > 30) is None
+    assert web.waits == {"IdleUnknown", "Cooldown"}
+    assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_warm_vm_may_take_a_place() -> None:
+    """A stopped VM stalls its fleet only when the warm pool is filled, beginning with the creation."""
+    web = warm_fleet()
+    web.missing = 1
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    assert stall_before(web, lambda: web.sent("create")) is None
+    web.until(lambda: web.stalled == "InstancesStopped")

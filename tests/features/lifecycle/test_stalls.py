@@ -1,0 +1,140 @@
+"""A fleet is stalled when it gets no further without a person, and not while it is about to remove a broken VM."""
+
+from __future__ import annotations
+
+import pytest
+
+from controller.core.disruption.pace import MAX_NOT_SERVING
+from controller.core.model.hooks import HookResult
+from providers.base import Health, LockLevel, PowerOperation
+from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
+from tests.harness.tangled_fleet import set_health
+
+pytestmark = pytest.mark.slow
+
+RESTART_ONLY = {"actions": ["Restart"], "graceMinutes": 1}
+A_DAY = 25 * 60
+
+
+def _converge_without_stall(web: RunningFleet) -> None:
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None, web.said
+
+
+def test_quarantine_stalls_nothing() -> None:
+    """The pass that puts a VM into quarantine does not report it as unhealthy for good."""
+    repair = {"actions": ["Replace"], "graceMinutes": 11, "keepFailed": {}}
+    web = RunningFleet(replicas=6, repair=repair, drain={"timeoutMinutes": 1})
+    web.region.make_unhealthy(vm(1))
+    web.run(1)
+    _converge_without_stall(web)
+
+
+def test_rollout_gives_dead_vm_time() -> None:
+    """A rollout that waits for an outage is not stuck before its dead VMs are due for the new template."""
+    web = RunningFleet(replicas=6, update=quick())
+    for name in (name for name, found in web.vms.items() if found.zone == "1"):
+        web.region.make_unhealthy(name)
+    web.edit(NEW)
+    _converge_without_stall(web)
+
+
+def test_rollout_may_follow_failed_repair() -> None:
+    """A VM whose repair has failed stalls nothing while a rollout is still to replace it."""
+    web = RunningFleet(replicas=6, repair=RESTART_ONLY, update=quick(30))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.region.make_unhealthy(max(name for name in web.vms if name < vm(7)))
+    web.until(lambda: "RepairFailed" in web.waits, 20)
+    _converge_without_stall(web)
+
+
+def test_new_voter_gets_its_time() -> None:
+    """A scale-in that waits for a voter to join says until when."""
+    hooks = {"votes": lambda call: HookResult.PENDING if call.member == vm(4) else HookResult.DONE}
+    web = RunningFleet(hooks, quorum={"admit": "votes"})
+    web.edit(replicas=4)
+    web.until(lambda: web.plan.unadmitted)
+    web.edit(replicas=3)
+    web.run(1)
+    assert [bool(wait.until) for wait in web.plan.blocked if wait.reason == "Quorum"] == [True]
+
+
+def test_held_rollout_hides_no_dead_vm() -> None:
+    """An unhealthy VM stalls its fleet although a rollout, which a hold has stopped, is to change it later."""
+    web = RunningFleet(replicas=2, update=quick(), template=template(userData={"inline": "a"}))
+    web.region.make_unhealthy(vm(1))
+    web.hold(vm(2))
+    web.edit(template=template(userData={"inline": "b"}))
+    web.until(lambda: web.stalled, 30)
+    assert web.stalled == "InstancesUnhealthy"
+
+
+def test_missing_quota_hides_no_wait() -> None:
+    """A rollout is stalled if one of two voters lacks quota for a successor, and the other is needed for the majority."""
+    spot = {"baseRegular": 1, "evictionPolicy": "Delete"}
+    web = RunningFleet(replicas=2, spot=spot, quorum={}, update=quick(maxSurge=0, maxUnavailable=1))
+    web.scenario(quotas={"cores": 0})
+    web.edit(NEW)
+    web.until(lambda: web.stalled, 30)
+    assert web.waits == {"Quota", "Quorum"}
+
+
+def test_expiry_without_quota_stalls() -> None:
+    """An expired VM that can get no successor stalls its fleet, also without a surge."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1, expireAfterDays=1))
+    web.scenario(quotas={"cores": 0})
+    web.skip(A_DAY)
+    web.run(2)
+    assert web.stalled == "Quota"
+
+
+def test_command_sees_the_stall_too() -> None:
+    """A command beside the daemon learns from the scale set for how long a VM has been down."""
+    web = RunningFleet(replicas=6, repair={"graceMinutes": 1})
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.region.make_unhealthy(vm(1))
+    web.run(20)
+    (stalled,) = (found for found in web.preview().status.conditions if found.type == "Stalled")
+    assert (stalled.status, stalled.reason) == ("True", web.stalled)
+
+
+def test_started_vm_gets_the_deadline() -> None:
+    """A VM that a person starts has as long for its first health report as one that Evenkeel restarts."""
+    web = RunningFleet(repair={"actions": ["Replace"], "graceMinutes": 1}, update=quick())
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.run(30)
+    web.by_hand(vm(1), PowerOperation.START)
+    web.one_pass()
+    web.skip(3)
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.one_pass()
+    assert web.stalled is None
+    web.until(lambda: web.stalled == "AvailabilityUnknown", 10)
+
+
+def test_single_passes_see_wide_outage() -> None:
+    """Single passes find a fleet stalled also if more VMs are down than the scale set has times for."""
+    web = RunningFleet(replicas=MAX_NOT_SERVING + 2, update=quick())
+    web.missing = len(web.vms)
+    for name in web.vms:
+        web.region.make_unhealthy(name)
+    web.edit(repair={"graceMinutes": 1})
+    for _ in range(3):
+        web.new_process()
+        web.one_pass()
+        web.skip(11)
+    assert web.stalled == "Meltdown", web.said
+
+
+def test_single_passes_time_a_waiting_vm() -> None:
+    """Single passes find that a VM stays unhealthy, also if its only work is an expiry that waits."""
+    web = RunningFleet(replicas=6, update=quick(expireAfterDays=1))
+    web.command("pause")
+    web.skip(A_DAY)
+    web.region.make_unhealthy(vm(1))
+    for _ in range(3):
+        web.new_process()
+        web.one_pass()
+        web.skip(11)
+    assert web.stalled == "InstancesUnhealthy", web.said
