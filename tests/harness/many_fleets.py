@@ -87,13 +87,14 @@ class ManyFleets:
         ]
 
     def edit(self, *names: str, **fields: Any) -> None:
-        """Change fields in the specs of some fleets."""
+        """Change fields in the specs of some fleets; None removes one."""
         azure = {"subscription": SUBSCRIPTION, "resourceGroup": "web-rg", "location": "westeurope"}
         for name in names:
             self.specs[name] |= {"azure": azure, **fields}
             metadata = {"name": name, "labels": {"env": self.envs[name]}}
             head = {"apiVersion": "evenkeel/v1alpha1", "kind": "Fleet", "metadata": metadata}
-            text = json.dumps({**head, "spec": self.specs[name]})
+            spec = {key: value for key, value in self.specs[name].items() if value is not None}
+            text = json.dumps({**head, "spec": spec})
             compiled = compile_specs([SourceFile(f"{name}.yaml", text.encode())])
             assert not compiled.errors, compiled.errors
             (self.fleets[name],) = compiled.fleets

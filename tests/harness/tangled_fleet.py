@@ -91,6 +91,9 @@ class TangledFleet:
             return
         self._tell(self._remove_obstacles)
         yield from self._rest()
+        if self.web.plan.creates:
+            # The delay after the last refusal has only just ended.
+            yield from self._rest()
         if not (self.web.last.converged or self._is_too_small):
             yield f"without obstacles it is stalled: {self.web.stalled}"
 
@@ -163,7 +166,7 @@ class TangledFleet:
                 break
         else:
             yield "the work does not end"
-        is_trying = web.plan.creates or web.plan.creating or web.plan.deletes
+        is_trying = web.plan.creates or web.plan.creating or web.plan.deletes or web.plan.leaving
         is_excused = is_trying or web.last.converged or Prevented.HELD in web.waits
         if web.stalled == Prevented.DEADLOCK or not (web.stalled or is_excused):
             yield f"the work rests, and Stalled is {web.stalled}"

@@ -21,7 +21,8 @@ from providers.emulator.server import ScaledClock, Server
 from providers.emulator.services import make_emulator
 from providers.simulated.world.scenario import KnownSubnet, Scenario
 from tests.cli.command_line import Shell
-from tests.providers.region_setup import REF, an_empty_region, instance_names
+from tests.harness.fakes.arm_relay import a_current_region
+from tests.providers.region_setup import REF, instance_names
 
 pytestmark = pytest.mark.slow
 
@@ -77,7 +78,7 @@ class Recorder:
 def serving(kind: type[Recorder] = Recorder) -> Iterator[Arm]:
     """Serve in a thread, because commands run their own event loop."""
     emulator, recorder = (
-        make_emulator(an_empty_region(), Settings(throttle=False, speed=SPEED)),
+        make_emulator(a_current_region(), Settings(throttle=False, speed=SPEED)),
         kind(),
     )
     loop = asyncio.new_event_loop()

@@ -8,7 +8,9 @@ from itertools import combinations
 from math import inf
 from typing import TYPE_CHECKING
 
+from controller.core.cost.record import parse_record
 from controller.core.disruption.disruption_records import parse_records
+from controller.core.disruption.operations_record import key_of_operation
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import parse_progress, word
@@ -32,15 +34,17 @@ from tests.harness.simulation.invariants import disruptions, features
 from tests.harness.simulation.invariants.deletions import SERVING
 from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
 from tests.harness.simulation.moments import (
+    REGULAR_PRICE,
     Moment,
     domain_of,
     first_name,
+    image_in,
+    image_on,
     is_being_updated,
     limits_of,
     pool_of,
     roles_of,
     slot_number,
-    version_in,
     with_fewest_vms,
     with_latest_image,
     with_most_vms,
@@ -48,7 +52,7 @@ from tests.harness.simulation.moments import (
 from tests.harness.simulation.old_set import old_ref
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection, Iterator, Mapping
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.rollout.progress import Progress
@@ -95,6 +99,7 @@ class DisruptionChecker(InvariantChecker):
         asked: The requests of people.
         wiped: The fleets whose scale set has lost its tags.
         disrupted: The VMs that served when work on them began.
+        updated_at: When the last request of a change in place was sent for each VM.
         updated_while_down: The VMs that did not work at the last observation before their change in place.
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
@@ -112,17 +117,19 @@ class DisruptionChecker(InvariantChecker):
         self.asked: set[tuple[str, Action]] = set()
         self.wiped: set[str] = set()
         self.disrupted: set[str] = set()
+        self.updated_at: dict[str, float] = {}
         self.updated_while_down: set[str] = set()
         self.seen_unhealthy: set[str] = set()
         self.last_unhealthy: set[str] = set()
         self.began_to_work: dict[str, float] = {}
-        self.images_that_worked: set[str] = set()
-        self.images_not_tried: set[str] = set()
+        self.images_that_worked: set[tuple[str, str]] = set()
+        self.images_not_tried: set[tuple[str, str]] = set()
         self.deletions_requested: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}
         self.moved_between_pools: Counter[str] = Counter()
+        self._without_place: set[str] = set()
         self.had_quota = False
         self._broke: set[str] = set()
         self._operated: dict[str, float] = {}
@@ -179,8 +186,9 @@ class DisruptionChecker(InvariantChecker):
         healthy = frozenset(name for name, vm in vms.items() if self.works(vm))
         for name in healthy - self.began_to_work.keys():
             self.began_to_work[name] = vms[name].created_at
+            self.fastest_startup = min(self.fastest_startup, world.now - vms[name].created_at)
             if ref == world.refs[0]:
-                self.images_that_worked.add(str(vms[name].image_version))
+                self.images_that_worked.add(image_on(vms[name]))
         old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
         set_tags = self.tags_of(ref)
         now = Moment(
@@ -196,22 +204,33 @@ class DisruptionChecker(InvariantChecker):
             old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
         )
         if world.options.traits.waves and ref == world.refs[0]:
-            self._note_untried_images(ref, now)
+            self._note_untried_images(now)
+        elif world.options.traits.waves:
+            self.moment(world.refs[0])
         return now
 
-    def _note_untried_images(self, ref: ScaleSetRef, now: Moment) -> None:
-        """A first wave tries no edit without rollouts, or in a pool without VMs of its own. Later waves begin, and are not stopped again."""
-        if (fleet := self.world.spec_of(ref)) is None:
-            return
-        fleet = with_most_vms(with_latest_image(fleet, self.world.events.latest_image), [now])
-        tried = set()
-        for pool in fleet.pools:
+    def _note_untried_images(self, first_wave: Moment) -> None:
+        """Later waves begin with an image that the first is not about to try, and are not stopped again. An invalid spec holds them."""
+        world = self.world
+        specs = world.repository.specs_of(world.repository.now)
+        fleets = [with_latest_image(fleet, world.events.latest_image) for fleet in specs.fleets]
+        first = [fleet for fleet in fleets if fleet.ref.name == world.refs[0].name]
+        if first or not specs.broken:
+            wanted = {image_in(pool.template.document) for fleet in fleets for pool in fleet.pools}
+            tried = {image for fleet in first for image in self._images_tried(fleet, first_wave)}
+            self.images_not_tried |= wanted - tried
+
+    def _images_tried(self, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
+        """A fleet tries no image without rollouts, while it is to be deleted, or in a pool without VMs of its own."""
+        fleet = with_most_vms(fleet, [now])
+        for pool in fleet.pools if fleet.update.is_given and not fleet.absent else ():
             own = [name.lower() for name, vm in now.vms.items() if pool_of(fleet, vm) is pool]
             is_empty = not (pool.replicas or (own and fleet.scale_in.deallocates))
-            is_adopted = own and self.adopted.issuperset(own) and not fleet.replaces_adopted
-            if fleet.update.is_given and not (is_empty or is_adopted):
-                tried.add(version_in(pool).image)
-        self.images_not_tried |= {version_in(pool).image for pool in fleet.pools} - tried
+            running = {name for name in own if name not in now.roles}
+            is_usual = len(running) >= (pool.autoscale.min_replicas if pool.autoscale else 0)
+            is_adopted = running and running <= self.adopted and not fleet.replaces_adopted
+            if not (is_empty or (is_adopted and (is_usual or not fleet.scale_in.deallocates))):
+                yield image_in(pool.template.document)
 
     def is_operated(self, vm: InstanceRecord) -> bool:
         """Whether a restart or the like that a controller has requested is in progress."""
@@ -250,12 +269,17 @@ class DisruptionChecker(InvariantChecker):
         """Remember a fleet before the faults."""
         self._first_spreads[fleet.ref.name] = fleet, self.moment(fleet.ref)
 
-    def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
-        """Return the fleet before the faults, if since then only VMs that work were replaced, and it has as many again.
+    def lost_vms(self, fleet: Fleet, now: Moment) -> set[str]:
+        """Return the VMs that are gone after an eviction notice, or without a request. Their successors go wherever there is room."""
+        noticed = {name for name, _ in self.world.notices.sent}
+        lost = noticed | (self.began_to_work.keys() - self.deletions_requested)
+        return {name for name in lost - now.vms.keys() if name.startswith(f"{fleet.ref.name}-")}
 
-        Missing VMs are created wherever there is room, and a scale-in cannot always choose. A VM that was deleted first
-        may get no successor that works; neither one that waits beside its own successor nor one that has never worked
-        fills that gap.
+    def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
+        """Return the fleet before the faults, if since then only lost VMs and those that work were replaced, and it has as many again.
+
+        A scale-in cannot always choose. A VM that was deleted first may get no successor that works; neither one that waits
+        beside its own successor nor one that has never worked fills that gap.
         """
         first, before = self._first_spreads.get(fleet.ref.name, (fleet, now))
         seen, name = self.world.record.sometimes, fleet.ref.name
@@ -264,23 +288,27 @@ class DisruptionChecker(InvariantChecker):
             return spec.placement, [(pool.replicas, pool.autoscale) for pool in spec.pools]
 
         is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
-        worked = {vm for vm in self.began_to_work if vm.startswith(f"{name}-")}
-        vanished = worked - now.vms.keys() - self.deletions_requested
-        is_evicted = bool(self.world.notices.sent)
-        has_lost_vms = self._broke or self._changed_by_others or vanished or is_evicted
+        has_broken_vms = (self._broke | self._changed_by_others) - self.lost_vms(fleet, now)
         is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
         succeeded = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
         is_complete = succeeded.isdisjoint(now.disruption_records) and (
             len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
         )
-        is_complete &= now.members.keys() <= worked
+        is_complete &= now.members.keys() <= self.began_to_work.keys()
         # A warm VM is started in the zone that it has.
         has_scaled = (
             self.world.workload.extra or seen["deleted as ScaleIn"] or before.roles or now.roles
         )
         is_autoscaled = first.pools[0].autoscale and has_scaled
-        has_other_count = is_autoscaled or first.limits.max_hourly_cost or self.adopted
-        is_excused = is_edited or has_lost_vms or is_reset or has_other_count
+        was_smaller = any(
+            asked.count < pool.replicas and not asked.is_minimum
+            for pool in first.pools
+            for asked in self.world.events.overrides.get((name, first_name(pool.name)), ())
+        )
+        has_other_count = (
+            is_autoscaled or was_smaller or first.limits.max_hourly_cost or self.adopted
+        )
+        is_excused = is_edited or has_broken_vms or is_reset or has_other_count
         return before if is_complete and before is not now and not is_excused else None
 
     # ---- passes
@@ -299,6 +327,8 @@ class DisruptionChecker(InvariantChecker):
             this = self._passes[process, ref.name] = _Pass()
         this.moments.append(moment)
         self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
+        if tags.COST in moment.set_tags:
+            self._note_ended_places(ref, moment)
         self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
@@ -312,6 +342,24 @@ class DisruptionChecker(InvariantChecker):
             for name in moment.members.keys() - moment.proven
             if moment.at - moment.vms[name].created_at > 120 or moment.vms[name].problem
         }
+
+    def highest_limit(self, ref: ScaleSetRef) -> float:
+        """Return the highest cost limit that a fleet has had."""
+        limits = (spec.limits.max_hourly_cost for spec in self.world.specs_of(ref))
+        return max(inf if limit is None else float(limit) for limit in limits)
+
+    def added_vms(self, ref: ScaleSetRef) -> set[str]:
+        """Return the VMs that people have adopted or started, and whose places may still exceed the cost limit."""
+        added = {name for name in self.by_people if name.startswith(f"{ref.name}-")}
+        added.update(name for spec in self.world.specs_of(ref) for name in spec.adopt)
+        return added - self._without_place
+
+    def _note_ended_places(self, ref: ScaleSetRef, now: Moment) -> None:
+        """A lost VM keeps its place, so that ends only when the VMs and also the recorded places fit the limit."""
+        recorded = parse_record(tag_values.joined(now.set_tags, tags.COST)).total()
+        existing = {vm.name for vm in self.members(ref)}
+        if max(len(existing), recorded) * REGULAR_PRICE <= self.highest_limit(ref):
+            self._without_place |= (self.added_vms(ref) & self.began_to_work.keys()) - existing
 
     def _moments(self, process: Process, ref: ScaleSetRef) -> list[Moment]:
         """Return the true states at the observations of the pass, and now."""
@@ -342,9 +390,12 @@ class DisruptionChecker(InvariantChecker):
                 if (record := at.disruption_records.get(vm.name))
                 if record.reason in REPLACED and not record.is_by_person
             }
-            beside = {
-                vm.name for at, vm in own if vm.name in at.roles or tags.SUBSTITUTE_FOR in vm.tags
-            }
+            beside = {vm.name for at, vm in own if vm.name in at.roles}
+            # A VM that was created for another purpose may stand in for one of a lost zone, without the tag of a substitute.
+            scenario = self.world.region.scenario
+            lost = {vm.name for at, vm in own if zone_is_down(scenario, vm.zone, at.at)}
+            tagged = {vm.name for _, vm in own if tags.SUBSTITUTE_FOR in vm.tags}
+            beside |= max(tagged, lost, key=len) if fleet.grows_after_zone_loss else tagged
             # A slot that is wanted gets its VM also while the scale-in of higher ones has to wait.
             beside |= {vm.name for _, vm in own if slot_number(vm) > pool.replicas}
             surge = min(len(marked), max(is_migrating, limits_of(fleet, pool).surge))
@@ -373,7 +424,9 @@ class DisruptionChecker(InvariantChecker):
             one = self._disruption(process, intent.fleet, name, action, intent.reasons[name])
             if one is not None:
                 self._check(one)
-                if action is not Action.UPDATE:
+                if action is Action.UPDATE:
+                    self.updated_at[name] = self.world.now
+                else:
                     self._passes[process, change.ref.name].taken.add(name)
                 if action is Action.REPLACE:
                     self.deletions_requested.add(name)
@@ -409,6 +462,8 @@ class DisruptionChecker(InvariantChecker):
         world, before = self.world, self.tags_of(fleet.ref)
         if written.get(tags.SERIALS) != before.get(tags.SERIALS):
             self._creations_begun(fleet, written)
+        if tags.SERIALS not in before:
+            self._forget_operations(fleet)
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
@@ -424,6 +479,16 @@ class DisruptionChecker(InvariantChecker):
             elif one:
                 # The VM lacked its tags when its drain was recorded.
                 self.drains_begun.setdefault(name, one.moments[0].at)
+
+    def _forget_operations(self, fleet: Fleet) -> None:
+        """When lost tags are written again, nothing shows an operation that the spec lacks and that no VM still needs."""
+        vms = self.members(fleet.ref)
+        needed = " ".join(vm.tags.get(tags.NEEDS, "") for vm in vms)
+        for spec in self.world.specs_of(fleet.ref):
+            for operation in spec.operations:
+                if operation not in fleet.operations and key_of_operation(operation) not in needed:
+                    for vm in vms:
+                        del self._operations[vm.name, operation.action]
 
     def _creations_begun(self, fleet: Fleet, written: Mapping[str, str]) -> None:
         """A pass reserves names. What fits its limit may be created later, although the request is lost and the limit falls."""

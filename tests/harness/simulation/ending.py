@@ -9,6 +9,7 @@ from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import LATE_REQUEST
+from controller.core.model.snapshots import parse_serials
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.core.rollout.progress import Pause, State
 from tests.harness.simulation.event_loop import pass_time
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
 _CHECK_SECONDS = 45.0
 _STOPPED_SECONDS = 480.0
 """A fleet whose VMs have not changed for this long has stopped: bake times and grace periods are shorter."""
+_NOTICED_SECONDS = 120.0
+"""By then a process has read a new commit, and lists show a change."""
+_METRIC_SECONDS = 90.0
+"""By then the workload has published the jobs of a VM that works again, and a daemon has sampled them."""
 _VISITS = 5
 """How often people may have to act. Each approval is valid once, and one obstacle can hide the next."""
 _SEARCH_SECONDS = 4500.0
@@ -40,6 +45,7 @@ class Ending:
         self._world = world
         self._states: dict[str, object] = {}
         self._counts_at_rest: dict[str, dict[str, int]] = {}
+        self._stalls: dict[str, PassReport] = {}
         self.changed_at: dict[str, float] = {}
         self.began = float("inf")
 
@@ -85,12 +91,14 @@ class Ending:
         """Wait until all fleets rest, and return the obstacle of each, which is empty if it matches its spec."""
         world = self._world
         self.began = world.now
+        self._stalls.clear()
         self.changed_at = dict.fromkeys(world.desired, world.now)
         while not world.finished.is_set():
             situations = [self.situation(ref) for ref in world.refs]
             found: dict[str, str | None] = {}
             for it in situations:
-                world.report_all("I38", outcomes.few_creations(it, self.began))
+                world.report_all("I38", outcomes.few_creations(it, self.began + _NOTICED_SECONDS))
+                self._note_stall(it.fleet.ref)
                 is_paused = any(one.pause for one in situations[0].now.progress.values())
                 holds_wave = any(found.values()) or is_paused or situations[0].wakes_by_itself
                 found[it.fleet.ref.name] = self._obstacle(it, earlier=holds_wave)
@@ -139,6 +147,26 @@ class Ending:
             return "Wave"
         return outcomes.true_stall(it, reports) or outcomes.stop_on_purpose(it, reports) or None
 
+    def _note_stall(self, ref: ScaleSetRef) -> None:
+        """Remember the last report of a stall that was made well after the last change by people, in Azure or of the count."""
+        world = self._world
+        recoveries = (
+            ill.until for ill in world.region.scenario.unhealthy if ill.until <= world.now
+        )
+        changed = max(self.began, world.last_late_arrival, *recoveries)
+        self._stalls = {
+            name: report
+            for name, report in self._stalls.items()
+            if report.observed and report.observed.observed_at > world.region.clock.at(changed)
+        }
+        lag = _NOTICED_SECONDS + _METRIC_SECONDS * world.options.traits.workers
+        for report in self._reports(ref, changed + lag):
+            earlier = self._stalls.get(ref.name)
+            if earlier and earlier.status.desired != report.status.desired:
+                del self._stalls[ref.name]
+            if outcomes.claims_stall(report):
+                self._stalls[ref.name] = report
+
     def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:
         """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
         found = self._world.controllers.last_reports(ref)
@@ -154,6 +182,8 @@ class Ending:
         world = self._world
         world.record.hit(f"ended with {obstacle or 'all work done'}")
         self._counts_at_rest[it.fleet.ref.name] = {pool.name: most for pool, _, most in it.ranges}
+        if not obstacle and (stall := self._stalls.get(it.fleet.ref.name)):
+            world.report_all("I37", outcomes.stall_does_not_end_by_itself(it, stall))
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
         world.report_all("I42", outcomes.costs_are_within_limit(it))
         world.report_all("I44", world.neighbour.losses())
@@ -240,7 +270,7 @@ class Ending:
         return record.writes_without_renewals - record.sometimes["sent sweep"]
 
     def _may_begin_work(self, ref: ScaleSetRef) -> bool:
-        """Whether rebalancing waits for a refused size or a repeated creation, or a VM for the end of its quarantine.
+        """Whether rebalancing waits for a refused size or a creation that may still arrive, or a VM for the end of its quarantine.
 
         A maintenance that Azure still offers after one attempt is tried again a day later. The autoscaler may have lowered a
         count just before its daemon was stopped.
@@ -249,7 +279,9 @@ class Ending:
         if any(most < at_rest.get(pool.name, 0) for pool, _, most in self.situation(ref).ranges):
             return True
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
+        serials = parse_serials(now.set_tags.get(tags.SERIALS))
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
+        waits |= serials is not None and serials.floor < serials.next
         is_quarantined = any("@" in role for role in now.roles.values())
         tried = [
             name

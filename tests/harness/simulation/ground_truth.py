@@ -45,8 +45,9 @@ class GroundTruth:
     many VMs existed when it was first used, and those deleted under it. ``moved`` are VMs that a
     controller has assigned to another pool. ``copies``, ``adopted`` and ``without_extensions`` are VMs
     that people copied with their tags, had adopted, or removed the extensions of, in lower case; ``by_people`` are
-    VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM.
+    VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM, and when.
     ``remembered_by`` is the process, if any, that knew a new VM to be set up when its scale set lost its tags.
+    ``fastest_startup`` is the fewest seconds after its creation at which a VM was seen to work.
     """
 
     replacements: frozenset[str] = frozenset()
@@ -59,7 +60,7 @@ class GroundTruth:
         self.evidence: dict[str, Evidence] = {}
         self.fleet_views: dict[tuple[Process, str], FleetView] = {}
         self.deleted_by: dict[str, str] = {}
-        self.replaced_by_plan: dict[str, str] = {}
+        self.replaced_by_plan: dict[str, tuple[str, float]] = {}
         self.deleted_after_crash: set[str] = set()
         self.reported_deletions: dict[str, Process] = {}
         self.deleted_were_created: dict[str, float] = {}
@@ -72,6 +73,7 @@ class GroundTruth:
         self.disruptions: dict[str, list[tuple[float, str]]] = {}
         self.pools: dict[str, str] = {}
         self.max_tasks_seen = 0
+        self.fastest_startup = float("inf")
         self.approved_deletions: dict[tuple[str, str], tuple[int, set[str]]] = {}
         self.moved: set[str] = set()
         self.copies: set[str] = set()
@@ -134,11 +136,11 @@ class GroundTruth:
         del change
         return self.wanted(process, fleet)
 
-    def note_pool(self, change: Change) -> None:
-        """Remember the pool of a new VM, if the specs have pools."""
-        made = self.record(change.ref, change.names[0])
-        if made is not None and self.world.options.traits.pools:
-            self.pools[made.name.lower()] = first_name(made.tags.get(tags.POOL, ""))
+    def note_pool(self, ref: ScaleSetRef, name: str) -> None:
+        """Remember the pool that the tags of a VM name, if the specs have pools."""
+        vm = self.record(ref, name)
+        if vm is not None and self.world.options.traits.pools:
+            self.pools[name.lower()] = first_name(vm.tags.get(tags.POOL, ""))
 
     def note_new_pool(self, change: Change) -> None:
         """Remember that a VM was moved to another pool."""

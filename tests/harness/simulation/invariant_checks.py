@@ -20,6 +20,7 @@ from tests.harness.simulation.invariants import (
     backoff,
     commits,
     convergence,
+    counts,
     deletions,
     extensions,
     isolation,
@@ -103,6 +104,8 @@ class InvariantChecker(GroundTruth):
         view = self.view(process, ref)
         for one in reporting.report_errors(self, report, reported, view):
             self.world.report("I21", f"{process.name} of {ref.name}: {one}")
+        if fleet := self.world.repository.known.get(reported.digest):
+            self.world.report_all("I45", counts.schedule_begins_in_time(self.world, fleet, report))
         self._follow_conditions(process, ref, reported)
         view.pass_ended_at = self.world.now
         deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)
@@ -213,7 +216,7 @@ class InvariantChecker(GroundTruth):
         if change.intent and not self.world.options.strength(Fault.REPEATED):
             self.evidence[process.host].applied(change.intent)
         if change.verb == "create":
-            self.note_pool(change)
+            self.note_pool(change.ref, change.names[0])
             by_name.no_surplus_members(self, change)
             by_name.no_reused_names(self, change)
             self.created.add(change.names[0].lower())

@@ -13,6 +13,7 @@ from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import key_of_pool
 from controller.core.rollout.versions import image_of
+from providers.documents import mapping_in
 from providers.simulated.world.lifecycle import WITHOUT_HOST, Phase
 from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Create
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Fleet, Pool, Share, SizeChoice
-    from providers.base import Instance, InstanceRequest
+    from providers.base import Document, Instance, InstanceRequest
     from providers.simulated.world.records import InstanceRecord
 
 REGULAR_PRICE, SPOT_PRICE = 1.0, 0.5
@@ -162,12 +163,23 @@ def version_of(vm: InstanceRecord) -> Version:
     return Version(str(vm.image_version), user_data, vm.size == SCARCE_SIZE)
 
 
+def image_on(vm: InstanceRecord) -> tuple[str, str]:
+    """Return the offer and the exact version of the image of a VM."""
+    return image_in(vm.document)[0], str(vm.image_version)
+
+
 def version_in(pool: Pool) -> Version:
     """Return what the spec asks for."""
     document = pool.template.document
-    image = document["storageProfile"]["imageReference"]["version"]  # type: ignore[index]  # nested JSON
+    _, image = image_in(document)
     is_scarce = pool.sizes[0].name == SCARCE_SIZE
-    return Version(str(image), _decoded(document.get("userData")), is_scarce)
+    return Version(image, _decoded(document.get("userData")), is_scarce)
+
+
+def image_in(document: Document) -> tuple[str, str]:
+    """Return the offer and the version of the image of a template or request. Different images have the same version numbers."""
+    image = mapping_in(mapping_in(document, "storageProfile"), "imageReference")
+    return str(image.get("offer")), str(image.get("version"))
 
 
 def with_latest_image(fleet: Fleet, version: str) -> Fleet:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in
 from providers.simulated.world import attachments
+from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.records import ExtensionRecord, Problem
 from providers.simulated.world.resources import is_nic
 
@@ -39,12 +40,14 @@ class Neighbour:
         self._sets.add((ref.name, region.sets[ref.id.lower()].created_at))
         has_failed = world.rng.random() < 0.5
         problem = Problem("VMExtensionProvisioningError", "No licence.", world.now)
-        scanner = ExtensionRecord(
-            EXTENSION, _PROPERTIES, world.now, problem=problem if has_failed else None
-        )
         for vm in world.checker.moment(ref).vms.values():
             if vm.unique_id not in self._vms and vm.life.due is None:
                 self._vms.add(vm.unique_id)
+                # No agent has ever run in a VM whose creation has failed.
+                fails = has_failed or vm.life.phase is Phase.CREATE_FAILED
+                scanner = ExtensionRecord(
+                    EXTENSION, _PROPERTIES, world.now, problem=problem if fails else None
+                )
                 extensions, tags = (*vm.extensions, scanner), {**vm.tags, **TAGS}
                 region.store(replace(vm, extensions=extensions, tags=tags, etag=vm.etag + 1))
                 self._secure_nics(vm)

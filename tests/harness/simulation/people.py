@@ -113,7 +113,7 @@ class People:
             if again and obstacle == "AvailabilityUnknown":
                 self._replace_unfinished_vms(ref)
             if again and obstacle:
-                self._give_up_vms(ref, obstacle)
+                self._give_up_vms(ref)
             self._undo_mistakes(ref)
             self._allow_zones_of_slots(ref)
             if obstacle == "IdentityMismatch":
@@ -152,12 +152,15 @@ class People:
     def _allow_zones_of_slots(self, ref: ScaleSetRef) -> None:
         """Exclude no zone any longer, if the fleet reports that a slot can get no VM."""
         world, desired = self._world, self._world.desired[ref.name]
-        plans = [report.plan for report in world.controllers.last_reports(ref) if report.plan]
-        reported = [blocked for plan in plans for blocked in plan.blocked]
-        reported += [work.waits for plan in plans for work in plan.disruptions if work.waits]
-        is_unusable = any(blocked.reason is Prevented.SLOT for blocked in reported)
-        if is_unusable and desired.traits.excluded:
+        if self._waiting(ref, Prevented.SLOT) and desired.traits.excluded:
             world.actors.commit_spec(replace(desired, traits=desired.traits.without(["excluded"])))
+
+    def _waiting(self, ref: ScaleSetRef, *reasons: Prevented) -> set[str | None]:
+        """Return the VMs of which the last passes report that they wait for one of these reasons; None stands for a missing one."""
+        plans = [report.plan for report in self._world.controllers.last_reports(ref) if report.plan]
+        waits = [(blocked.instance, blocked) for plan in plans for blocked in plan.blocked]
+        waits += [(work.instance, work.waits) for plan in plans for work in plan.disruptions]
+        return {name for name, wait in waits if wait and wait.reason in reasons}
 
     def _make_room(self, ref: ScaleSetRef) -> None:
         """Remove the limits of a spec, and give each pool so many VMs that it can do without one."""
@@ -192,12 +195,13 @@ class People:
             elif vm.health is not Health.HEALTHY:
                 region.store(replace(vm, health=Health.HEALTHY))
 
-    def _give_up_vms(self, ref: ScaleSetRef, obstacle: str) -> None:
+    def _give_up_vms(self, ref: ScaleSetRef) -> None:
         """Deallocate and replace VMs with a bad template that may have a job, or a vote in a group without a majority."""
         world, now = self._world, self._world.checker.moment(ref)
         traits, broken = world.options.traits, now.members.keys() - now.healthy
         if not (traits.quorum and 2 * len(broken) >= len(now.members)):
-            broken &= now.drained if traits.workers and obstacle == "DrainStuck" else set()
+            kept = self._waiting(ref, Prevented.DRAIN_STUCK, Prevented.IDLE_UNKNOWN)
+            broken &= kept if traits.workers else set()
         for name in sorted(broken):
             if world.events.outcomes_of(version_of(now.vms[name])):
                 edit = ForeignEdit(0, name, operation=PowerOperation.DEALLOCATE)
@@ -205,10 +209,11 @@ class People:
                 world.events.request(Action.REPLACE, ref, name)
 
     def _replace_unfinished_vms(self, ref: ScaleSetRef) -> None:
-        """Replace old VMs that never got their extensions. If the scale set has lost its tags, they are taken to be set up."""
+        """Replace old VMs that never got their extensions, because the record of that or their template is lost."""
         world, now = self._world, self._world.checker.moment(ref)
         unfinished = now.members.keys() & now.healthy - now.proven
-        for name in sorted(unfinished) if ref.name in world.checker.wiped else ():
+        is_lost = world.may_lack_templates or world.ending.situation(ref).lost_records
+        for name in sorted(unfinished) if is_lost else ():
             if now.at - now.vms[name].created_at > SET_UP_SECONDS:
                 world.events.request(Action.REPLACE, ref, name)
 

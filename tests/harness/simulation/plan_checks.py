@@ -19,6 +19,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
 from controller.core.model.tags import REPLACES
 from controller.core.placement.vacated import read_vacated
+from controller.core.rollout.progress import read_progress
 from controller.core.scaling.victim_reasons import UNANSWERED
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerState, ProvisioningState
@@ -221,18 +222,12 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         if not _is_substitute(observed, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
-    # VMs that are marked for replacement are deleted for that reason, and others after their drain.
+    # Another VM has the place of one that is marked for a replacement or an operation. It counts again when that work has ended.
     kept |= {
         one.instance
         for one in plan.disruptions
-        if one.stage in {Stage.MARKED, Stage.DRAINING} and one.action is Action.REPLACE
-    }
-    # Others serve in place of a VM during an operation. It counts for the scale-in when that has ended.
-    kept |= {
-        one.instance
-        for one in plan.disruptions
-        if one.stage in {Stage.IN_PROGRESS, Stage.RESTORING}
-        if one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
+        if one.stage not in {Stage.PENDING, Stage.RESTING}
+        if one.action is Action.REPLACE or one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
     }
     idle = [
         one.name
@@ -332,10 +327,11 @@ def _floor_decides(owned: list[Member], plan: Plan) -> bool:
 
 
 def _open_zones(observed: Observed, plan: Plan) -> list[str]:
-    """Return the zones to spread over. A new VM that has failed where an old one was down is replaced elsewhere: docs/concepts/rollouts.md."""
-    replaced = {one.replaces for one in plan.creates if one.reason is Reason.FAILED}
-    failed = {domain_of(one.instance) for one in observed.owned if one.name in replaced}
-    closed = (failed & read_vacated(observed).down) - set(map(domain_of, plan.creates))
+    """Return the zones to spread over. After a failure, a template is not tried where an old VM was down: docs/concepts/rollouts.md."""
+    has_failed = any(rollout.failed for rollout in read_progress(observed).values())
+    down = read_vacated(observed).down if has_failed else frozenset()
+    working = {domain_of(vm.instance) for vm in observed.owned if vm.name not in plan.not_available}
+    closed = down - working - set(map(domain_of, plan.creates))
     return [zone for zone in plan.spread.before if zone not in closed]
 
 

@@ -157,6 +157,7 @@ class RareStates:
         for record in list(self._world.region.world.vms):
             if record.key in self._lost_tags:
                 self._store(record, {**record.tags, **self._lost_tags[record.key]})
+                self._world.checker.note_pool(record.ref, record.name)
         self._lost_tags.clear()
 
     def adopt(self) -> None:

@@ -1,7 +1,7 @@
 """Since when each spec is committed, and which commits each host has read.
 
 A host knows of an interruption of a spec only if one of its processes read the commit without it and had time to save
-that.
+that, and only until it loses its state directory.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ class History:
         self._world = world
         self._first: dict[str, float] = {}
         self._commits: dict[str, list[float]] = {}
+        self.state_lost_at: dict[str, float] = {}
         self._outdated: set[tuple[float, Process]] = set()
         self.latest: dict[Process, Commit] = {}
         self._reads: dict[str, list[tuple[float, Process, frozenset[str]]]] = {}
@@ -87,6 +88,7 @@ class History:
         missing_at = _ALWAYS
         for at, process, digests in self._reads.get(host, []):
             is_saved = min(process.killed_at, self._world.now) - at >= _SAVED_SECONDS
+            is_saved &= at > self.state_lost_at.get(host, -1.0)
             if digest in digests and since is None:
                 since = min([at, *(one for one in self._commits[digest] if one >= missing_at)])
             elif digest not in digests and is_saved and (at, process) not in self._outdated:

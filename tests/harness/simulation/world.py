@@ -339,6 +339,7 @@ class World:
     def forget_host(self, host: str) -> None:
         """A host has lost its state directory: it knows only what Azure and the specs say."""
         self.checker.evidence[host].lose()
+        self.history.state_lost_at[host] = self.now
         if self.options.coordination is not Coordination.LEASED:
             self.template_stores.pop(host, None)
             self.may_lack_templates = True

@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 from controller.core.acceptance import claims
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
+from controller.core.autoscale import schedules
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.lifecycle import failed_instances
 from controller.core.model.availability import Phase, classify
@@ -16,20 +18,21 @@ from controller.core.model.conditions import Condition, ConditionStatus
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.scaling import deletion_check
-from controller.core.status import conditions, status
+from controller.core.status import conditions, lasting_waits, status
 from controller.engine.daemon import worker
-from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only
+from tests.harness.simulation.bugs.bug import Bug, Search, in_phases, only, runs_with
 from tests.harness.simulation.bugs.planning import NO_GUARD
 from tests.harness.simulation.bugs.scripts import (
     earlier_replicas_restored,
     quiet_options,
     two_per_zone,
 )
-from tests.harness.simulation.options import Fault
+from tests.harness.simulation.options import Event, Fault
 
 _FROZEN = claims.frozen
 _NOTE_NEXT = worker._schedule_next
 _OBSERVED = conditions._observed
+_OCCURRENCES = schedules.occurrences
 _WHOLE = claims._accepted_content
 
 _known_before: dict[str, set[str]] = {}
@@ -135,6 +138,21 @@ BUGS: Mapping[str, Bug] = {
     "freeze-not-reported": Bug(
         "a freeze by the source is not reported",
         ((conditions, "_frozen", lambda *_: ()),),
+    ),
+    "stalled-during-progress": Bug(
+        "a fleet is reported as stalled while a VM waits for its successor",
+        (
+            (lasting_waits, "_is_in_progress", lambda _: False),
+            (lasting_waits, "_ends", lambda *_: ()),
+        ),
+        runs_with(Event.GOOD_IMAGE, having="update", replicas=3),
+        breaks=("I37",),
+    ),
+    "schedule-begins-at-ready-at": Bug(
+        "the VMs of a schedule are created only at the time at which they must serve",
+        ((schedules, "occurrences", lambda own, now, _: _OCCURRENCES(own, now, timedelta())),),
+        runs_with(having="schedule"),
+        breaks=("I45",),
     ),
     "task-leak": Bug(
         "each pass leaves a task that never ends",

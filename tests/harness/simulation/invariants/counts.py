@@ -16,6 +16,7 @@ from tests.harness.simulation.moments import first_name, recorded_count
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 _LEAD_MINUTES = 20
 """VMs are created or started at most this long before they must serve, unless one has taken longer."""
+_ASSUMED_STARTUP_MINUTES = 10
 _SHORTEST_OFF_MINUTES = 30
 _DAY = 86_400.0
 
@@ -43,7 +45,7 @@ class AskedCount:
     replicas: int | None
 
 
-def _applies(period: Block | None, at: float, *, later: int, earlier: int) -> bool:
+def _applies(period: Block | None, at: float, *, later: float, earlier: int) -> bool:
     """Whether a time is in the period of a schedule, if that begins some minutes later and ends some earlier."""
     if period is None:
         return False
@@ -127,6 +129,23 @@ def count_keeps_its_bounds(
             yield f"pool {pool.name!r} gets the count {count}, and must keep {low} to {high}"
 
 
+def schedule_begins_in_time(world: World, fleet: Fleet, report: PassReport) -> Iterator[str]:
+    """I45: a pass has the minimum of a schedule at the latest when even the fastest VM would not serve before ``readyAt``."""
+    if report.observed is None:
+        return
+    at = (report.observed.observed_at - world.start).total_seconds()
+    lead = min(world.checker.fastest_startup / 60, _ASSUMED_STARTUP_MINUTES)
+    if not _applies(world.options.traits.schedule, at, later=-lead, earlier=0):
+        return
+    for pool in fleet.pools:
+        decision = report.decisions.get(pool.name)
+        asked = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
+        if decision and pool.autoscale and all(override.is_minimum for override in asked):
+            needed = max((found.min_replicas for found in pool.autoscale.schedules), default=0)
+            if decision.count < needed:
+                yield f"pool {pool.name!r} has the count {decision.count}, too late for {needed} VMs at readyAt"
+
+
 def _count(pool: Pool, moment: Moment) -> int | None:
     count = recorded_count(pool, moment)
     return pool.replicas if count is None and pool.autoscale is None else count
@@ -136,7 +155,13 @@ def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator
     """I45: in the end, the count of a pool is what its spec, its load, its schedules and its override ask for."""
     rules, count = pool.autoscale, _count(pool, now)
     bounds = _bounds(world, fleet, pool, now, _lead(pool, [now]))
-    if count is None or bounds is None:
+    if count is None or (bounds is None and rules):
+        return
+    if bounds is None:
+        # Whether or not an override has ended, the VMs that neither it nor the spec wants go in the end.
+        overrides = world.events.overrides[fleet.ref.name, first_name(pool.name)]
+        if count > (most := max(pool.replicas, *(asked.count for asked in overrides))):
+            yield f"pool {pool.name!r} has the count {count}, and needs at most {most}"
         return
     least, most = pool.replicas, pool.replicas
     if rules:

@@ -62,6 +62,9 @@ def deletion_has_reason(truth: GroundTruth, process: Process, change: Change) ->
             continue
         if record.life.phase in {Phase.RUNNING, Phase.PROVISIONING_OS, Phase.DEGRADED}:
             truth.world.report("I4", f"{name} is deleted as {reason} and is {record.life.phase}")
+        is_set_up = any(one.due <= truth.world.now and not one.problem for one in record.extensions)
+        if reason == "FailedCreate" and record.life.phase is Phase.START_FAILED and is_set_up:
+            truth.world.report("I4", f"{name} has run, and is deleted as a failed creation")
     if fleet.absent and not truth.world.history.hold_is_over(process.host, fleet):
         truth.world.report(
             "I4", f"{change.names} are deleted before the tombstone's hold time is over"
@@ -90,10 +93,10 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
 
 
 def note_replacements(truth: GroundTruth, change: Change) -> None:
-    """Remember the plan of each VM that is deleted for a replacement."""
+    """Remember when each VM is deleted for a replacement, and by which plan."""
     if intent := change.intent:
         replaced = (name for name, why in intent.reasons.items() if why in truth.replacements)
-        truth.replaced_by_plan |= dict.fromkeys(replaced, intent.plan)
+        truth.replaced_by_plan |= dict.fromkeys(replaced, (intent.plan, truth.world.now))
 
 
 def scale_in_keeps_replicas(
@@ -103,7 +106,7 @@ def scale_in_keeps_replicas(
 
     VMs that others have deleted since they were counted, at most 30 s before the check, are ignored, because the
     process could not know of them. If a spec with fewer VMs caused deletions while this one was on its way, that spec
-    counts. The replacements of the same plan come after its scale-in, and I28 says how many VMs they leave.
+    counts. Replacements of the same plan or a later one come after the scale-in, and I28 says how many VMs they leave.
     """
     intent = change.intent
     if intent is None or intent.fleet is None or intent.fleet.absent:
@@ -120,7 +123,8 @@ def scale_in_keeps_replicas(
     if sent_at > change.fenced_at:
         wanted = {pool: min(count, later.get(pool, count)) for pool, count in wanted.items()}
     left = {vm.name for vm in truth.active_members(change.ref)}
-    left |= {name for name, plan in truth.replaced_by_plan.items() if plan == intent.plan}
+    replaced = truth.replaced_by_plan.items()
+    left |= {name for name, (plan, at) in replaced if plan == intent.plan or at > change.fenced_at}
     for pool in sorted({truth.pools.get(name.lower(), "") for name in deleted}):
         active = sum(truth.pools.get(name.lower(), "") == pool for name in left)
         others = _deleted_by_others(truth, process, change, pool, left)

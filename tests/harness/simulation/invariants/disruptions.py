@@ -114,6 +114,11 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     )
     # A person's later request takes over their drain, also before its first step.
     is_drained |= any(record.stays_drained for record in one.disruption_records)
+    # A VM that was off when a person drained it stays out of service when it starts.
+    is_drained |= any(
+        record.action is Action.DRAIN and record.drained_at and not record.is_provisional
+        for record in one.disruption_records
+    )
     if is_drained and (by_person or one.reason not in REPLACED):
         yield from _drained_voter_is_spare(one)
         return
@@ -122,11 +127,19 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         record.action is Action.DRAIN for record in one.disruption_records
     )
     for pool in (one.pool, None):
-        serving, least = one.others(pool, lambda moment: moment.serving), _floor(truth, one, pool)
+        serving = one.others(pool, lambda at: at.serving | forgotten_drains(truth, one.fleet, at))
+        least = _floor(truth, one, pool)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and _lack_majority(one, serving):
         yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
+
+
+def forgotten_drains(truth: DisruptionChecker, fleet: Fleet, moment: Moment) -> frozenset[str]:
+    """Return the healthy VMs that only a hook has drained, and whose record was lost with the tags. Nothing shows such a drain."""
+    unrecorded = moment.healthy - moment.disruption_records.keys() - moment.roles.keys()
+    is_lost = fleet.ref.name in truth.wiped
+    return frozenset(name for name in unrecorded if is_lost and not moment.vms[name].down_in)
 
 
 def _lack_majority(one: Disruption, voters: set[str]) -> bool:
@@ -147,7 +160,11 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     if one.action is Action.DRAIN and one.is_preempted(truth):
         return min(1, limits.wanted)
     if one.reason == "EvictionNotice":
-        limits = replace(limits, missing=0)
+        # It uses none of ``maxUnavailable``, but other work that goes on beside it may.
+        records = one.moments[0].disruption_records
+        out = (records.get(name) for name in one.taken | one.moments[-1].drained)
+        others = sum(bool(record and record.reason != one.reason) for record in out)
+        limits = replace(limits, missing=min(limits.missing, others))
     excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
     if one.reason in REPLACED:
         excused -= {name for name in excused if all(_is_substitute(at, name) for at in one.moments)}
@@ -204,12 +221,12 @@ def _is_substitute(moment: Moment, name: str) -> bool:
 
 
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
-    """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a substitute and is whole without it.
+    """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a substitute and loses nothing by it.
 
     If that pool has the fleet's whole surge, the others also lack their VMs that do not serve: they can get no successor meanwhile.
     """
     own = one.others(one.pool, lambda at: at.serving)
-    if pool is not None or len(own) < one.pool.replicas:
+    if pool is not None or len(own | one.others(one.pool, _not_waited_for)) < one.pool.replicas:
         return 0
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
     if not any(had[name].tags.get(tags.REPLACES) in had for name in own & had.keys()):
@@ -329,12 +346,13 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
     return found
 
 
-def _being_updated(one: Disruption) -> set[str]:
-    """Return the other VMs that are in the middle of a change in place."""
+def _being_updated(truth: DisruptionChecker, one: Disruption) -> set[str]:
+    """Return the other VMs whose change in place goes on: Azure is working on it, or this pass has sent one of its requests."""
     return {
         name
         for name, vm in one.moments[-1].vms.items()
         if name != one.vm.name and is_being_updated(vm)
+        if vm.life.due is not None or truth.updated_at.get(name, -inf) >= one.moments[0].at
         if all(_is_updating(moment.disruption_records.get(name)) for moment in one.moments)
     }
 
@@ -365,7 +383,7 @@ def _begins(one: Disruption) -> bool:
 
 def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
-    updated = _being_updated(one) - truth.updated_while_down
+    updated = _being_updated(truth, one) - truth.updated_while_down
     others = sorted({vm.name for vm in _in_progress(truth, one)} | updated)
     if not (others and _begins(one)):
         return
@@ -382,8 +400,10 @@ def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
 
 
 def one_zone_at_a_time(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
-    """I11: no serving VM is taken out of service while one in another zone is."""
-    others = _in_progress(truth, one) if _begins(one) and one.action is not Action.UPDATE else []
+    """I11: no serving VM is taken out of service while one in another zone is, unless Azure is about to evict it."""
+    is_lost = one.action is Action.DRAIN and one.is_preempted(truth)
+    is_judged = _begins(one) and one.action is not Action.UPDATE and not is_lost
+    others = _in_progress(truth, one) if is_judged else []
     elsewhere = [vm.name for vm in others if domain_of(vm) != domain_of(one.vm)]
     if elsewhere and one.vm.name in truth.disrupted:
         yield f"{one}: {elsewhere} in another zone are out of service"

@@ -16,14 +16,16 @@ from providers.simulated.world import attachments
 from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
     SPOT_PRICE,
+    image_in,
+    image_on,
     least_cost,
     pool_of,
     protected_by,
     slot_number,
     version_in,
-    version_of,
     with_fewest_vms,
     with_latest_image,
+    with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
 
@@ -122,10 +124,12 @@ def old_vms_stay_until_replaced(
     serving -= {name, *(old for old, serves in moments[-1].old_vms.items() if not serves)}
     serving |= {new for moment in moments for new in moment.serving}
     wanted = min(spec.replicas for spec in truth.world.specs_of(change.ref) if spec.replicas)
-    wanted = min(wanted, len(truth.members(old_ref(change.ref))))
+    # An override sets the count of old and new VMs together.
+    counts = [with_most_vms(fleet, [moment]).replicas for moment in moments]
+    wanted = min(wanted, *counts, len(truth.members(old_ref(change.ref))))
     # Old VMs have no pool, so a percentage is of the whole fleet.
     share = fleet.update.max_unavailable
-    least = wanted - (share.rounded_down(fleet.replicas) if share else 0)
+    least = wanted - (share.rounded_down(max(counts)) if share else 0)
     if all(moment.old_vms.get(name) for moment in moments) and len(serving) < least:
         yield f"{request.action} of {name}: only {sorted(serving)} serve, and the floor is {least}"
 
@@ -183,17 +187,19 @@ def waves_keep_their_order(
     is_later = world.options.traits.waves and change.ref != world.refs[0]
     if not (is_later and isinstance(request, InstanceRequest) and fleet.update.is_given):
         return
-    image = request.document["storageProfile"]["imageReference"]["version"]  # type: ignore[index]  # nested JSON
+    image = image_in(request.document)
     earlier = world.spec_of(world.refs[0])
-    if earlier is None or not earlier.update.is_given or earlier.absent or truth.wiped:
+    if earlier is None or truth.wiped:
         return
     earlier = with_latest_image(earlier, world.events.latest_image)
-    is_waiting = any(version_in(pool).image == image for pool in earlier.pools)
-    truth.moment(earlier.ref)  # Notes which images the first wave tries by now.
-    in_use = {version_of(vm).image for vm in moments[0].vms.values()}
-    is_new = in_use and image not in in_use
+    is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)
+    in_use = {image_on(vm) for vm in moments[0].vms.values()}
+    # The first template of a fleet is no edit, and waits for nothing.
+    specs = world.specs_of(change.ref)
+    is_edit = any(version_in(pool).image != image[1] for spec in specs for pool in spec.pools)
+    is_new = is_edit and in_use and image not in in_use
     if is_waiting and is_new and image not in truth.images_that_worked | truth.images_not_tried:
-        yield f"{request.name} gets image {image}, which has not worked in the first wave"
+        yield f"{request.name} gets image {':'.join(image)}, which has not worked in the first wave"
 
 
 def large_edits_are_approved(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, replace
 from functools import cached_property
-from math import inf
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.operations_record import parse_operations
@@ -14,12 +13,14 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
+from controller.core.protection.data_disks import has_data_disks
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
 from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.invariants.counts import wrong_count
+from tests.harness.simulation.invariants.disruptions import forgotten_drains
 from tests.harness.simulation.moments import (
     REGULAR_PRICE,
     domain_of,
@@ -51,6 +52,8 @@ _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
 _WITHOUT_HOST = frozenset({Phase.DEALLOCATED, Phase.START_FAILED})
 """A VM for whose start Azure had no capacity is still deallocated."""
 _REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
+_PACING = frozenset({Prevented.PER_HOUR, Prevented.COOLDOWN})
+_WITHOUT_PLACE = frozenset({Prevented.PROMISE, Prevented.SPREAD, Prevented.PROBING})
 _NEVER_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 """Reasons of ``Ready`` for VMs that differ from a spec which does not ask for their replacement."""
 
@@ -121,9 +124,14 @@ class Situation:
 
     @property
     def asleep(self) -> list[Pool]:
-        """The pools that keep their disks and have no VM running, so that their rollout cannot try its template."""
+        """The pools that keep their disks and run none but adopted VMs, so that their rollout cannot try its template."""
+        staying = set() if self.fleet.replaces_adopted else self.world.checker.adopted
         idle = (
-            pool for pool, _, most in self.ranges if not most and self.fleet.scale_in.deallocates
+            pool
+            for pool, _, most in self.ranges
+            if self.fleet.scale_in.deallocates and pool.autoscale
+            if not most or most < pool.autoscale.min_replicas
+            if most <= len(self.members_of(pool).keys() & staying)
         )
         return [
             pool
@@ -219,6 +227,7 @@ def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
     # A drained VM that the spec does not want may wait for the approval of a later edit.
     records = now.disruption_records.items() if it.has_surplus else ()
     excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
+    excused |= forgotten_drains(it.world.checker, it.fleet, now)
     for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
     yield from (("I14", words) for words in _wrong_locks(it))
@@ -242,7 +251,9 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     world, progress, members = it.world, it.now.rollout(pool), it.members_of(pool)
     if progress is None or progress.state is not State.ROLLING or progress.pause:
         return False
-    trying = members.keys() - it.outdated - world.checker.adopted
+    # ``rollout restart`` begins the trial again, with new VMs.
+    restarted = {name for name in members if (serial_of(name) or 0) < progress.oldest}
+    trying = members.keys() - it.outdated - world.checker.adopted - restarted
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
@@ -300,6 +311,12 @@ def _is_capped(it: Situation) -> bool:
     return it.fleet.placement.max_per_domain is not None
 
 
+def _lacks_survivors(it: Situation) -> bool:
+    """Whether a scale-in must leave VMs that outlast the loss of a zone, and some of those that could do not work."""
+    is_promised = it.fleet.quorum is not None or any(pool.spare for pool in it.fleet.pools)
+    return is_promised and it.has_surplus and it.lacks_vms
+
+
 def _has_disk_in_excluded_zone(it: Situation) -> bool:
     region, slots = it.world.region.world, it.world.checker.slot_parts
     parts = (part for slot, own in slots.items() if slot[0] == it.fleet.ref.name for part, _ in own)
@@ -322,6 +339,13 @@ def _has_slot_without_pool(it: Situation) -> bool:
     return any(tags.SLOT in vm.tags and not pool_of(it.fleet, vm) for vm in it.now.vms.values())
 
 
+def _keeps_unwanted_vm(it: Situation) -> bool:
+    """Whether a protected VM may be surplus, or a person has asked for its replacement."""
+    kept = it.protected | it.now.held
+    is_asked = any((name, Action.REPLACE) in it.world.checker.asked for name in kept)
+    return is_asked or bool(kept and it.has_surplus)
+
+
 def _has_strangers(it: Situation) -> bool:
     return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
 
@@ -341,12 +365,12 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "Quota": _has_no_quota,
     "NoCapacity": _is_full,
     "Spread": lambda it: _is_full(it) or _is_capped(it),
-    "Promise": lambda it: _is_full(it) or _is_capped(it),
+    "Promise": lambda it: _is_full(it) or _is_capped(it) or _lacks_survivors(it),
     "DomainCap": _is_capped,
     "Locked": _is_locked,
     "Overshoot": _is_locked,
     "CostLimit": lambda it: it.fleet.limits.max_hourly_cost is not None,
-    "OldSet": lambda it: _old_set_is_gone(it) or not it.fleet.replicas,
+    "OldSet": lambda it: _old_set_is_gone(it) or not any(most for *_, most in it.ranges),
     "UnknownMember": _has_strangers,
     "IdentityMismatch": lambda it: _has_strangers(it) or _has_slot_without_pool(it),
     "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
@@ -358,12 +382,14 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
     "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
     "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
+    "Held": lambda it: it.lacks_vms or _keeps_unwanted_vm(it),
+    "InstancesDrained": lambda it: bool(it.now.drained or it.left_by_people),
     "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
     **dict.fromkeys(
         (
-            *("InstancesStopped", "InstancesFailed", "InstancesUnhealthy", "InstancesDrained"),
-            *("AvailabilityUnknown", "NotAdmitted", "IdleUnknown", "DrainStuck", "Held"),
+            *("InstancesStopped", "InstancesFailed", "InstancesUnhealthy"),
+            *("AvailabilityUnknown", "NotAdmitted", "IdleUnknown", "DrainStuck"),
             *("ReplacementStuck", "RepairFailed", "Meltdown", "ZoneSuspect", "SwitchedOff"),
             "NotServing",
         ),
@@ -385,6 +411,35 @@ def true_stall(it: Situation, reports: Iterable[PassReport]) -> str:
         if needs_attention and it.lacks_vms and not it.world.options.controllers:
             return "NeedsAttention"
     return ""
+
+
+def claims_stall(report: PassReport) -> bool:
+    """Whether a report says that the fleet is stalled, and not just until what has failed is tried again."""
+    stalled, memory = condition(report, "Stalled"), report.memory
+    is_trying = memory.half_open and report.plan and (report.plan.creates or report.plan.creating)
+    # Nothing tells a fleet that Azure has room again. It tries when it has forgotten the refusal.
+    lacks_place = memory.half_open and stalled.reason in _WITHOUT_PLACE
+    has_failed = memory.unavailable or is_trying or lacks_place or memory.failed_requests
+    awaits_retry = has_failed or _has_failed_read(report) or stalled.reason == Prevented.NO_PROGRESS
+    return stalled.status is ConditionStatus.TRUE and not awaits_retry
+
+
+def _has_failed_read(report: PassReport) -> bool:
+    """Whether a backend pool or the metric of jobs could not be read. A ``Retry-After`` or a wrong clock outlasts the faults."""
+    companions, jobs = report.memory.companions, report.observed and report.observed.jobs
+    return bool((companions and companions.unread_since) or (jobs and jobs.problem))
+
+
+def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator[str]:
+    """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
+    assert stall.plan is not None
+    assert stall.observed is not None
+    if stall.plan.desired == len(done.now.members):
+        said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
+        yield (
+            f"{done.fleet.ref.name} has reached its spec by itself, "
+            f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
+        )
 
 
 def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
@@ -410,11 +465,29 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
             return "Undone"
         if left and unfinished <= left and not _work_on_others(report.plan, left):
             return "StoppedByPerson"
-        # An edit is known as one only by the record of the previous template: docs/concepts/rollouts.md, "Commands".
-        is_forgotten = any(found.state is State.IDLE for found in rollouts) and it.lost_records
+        is_forgotten = it.lost_records and any(
+            _precedes_record(it, pool) for pool in it.fleet.pools
+        )
         if is_forgotten and condition(report, "Ready").reason == "Outdated":
             return "Outdated"
     return ""
+
+
+def _precedes_record(it: Situation, pool: Pool) -> bool:
+    """Whether no edit of a pool is on record, and its outdated VMs are older than the record.
+
+    An edit is known as one only by the record of the previous template: docs/concepts/rollouts.md. Adopted VMs need none.
+    """
+    found = it.now.rollout(pool)
+    if found is None or found.state is State.IDLE:
+        return found is not None
+    outdated = it.outdated & it.members_of(pool).keys()
+    was_no_edit = found.state is State.DONE and found.good == found.target
+    # No record is needed for a size: without an edit, a person may have resized the VM.
+    resized = replace(version_in(pool), has_scarce_size=not version_in(pool).has_scarce_size)
+    ends = {name: found.first for name in outdated if version_of(it.now.vms[name]) == resized}
+    are_older = all(0 < (serial_of(name) or 0) < ends.get(name, found.before) for name in outdated)
+    return bool(was_no_edit and outdated and are_older)
 
 
 def _between_versions(it: Situation) -> set[str]:
@@ -442,8 +515,8 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         assert report.plan is not None
         ready = condition(report, "Ready")
         is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
-        is_ready = ready.status is ConditionStatus.TRUE and not is_stalled
-        is_ready |= ready.reason in _NEVER_CHANGED
+        is_ready = ready.status is ConditionStatus.TRUE or ready.reason in _NEVER_CHANGED
+        is_ready &= not is_stalled
         is_ready &= it.remains | it.now.broken_warm.keys() <= {
             blocked.instance for blocked in report.plan.blocked
         }
@@ -467,24 +540,29 @@ def goes_on(plan: Plan) -> bool:
 
 
 def _left_to_azure(it: Situation, plan: Plan) -> set[str]:
-    """Return the voters whose maintenance is not started, and said so, because one of two is no majority."""
-    if it.fleet.quorum is None or len(it.now.members) != 2:
-        return set()
+    """Return the VMs whose maintenance is not started, and said so: one of two voters, or the only VM of a pool without a helper."""
+    fleet = it.fleet
+    has_state = fleet.quorum is not None or has_data_disks(fleet)
+    gets_no_helper = fleet.identity or (has_state and fleet.update.max_unavailable is None)
+    by_pool = (it.members_of(pool) for pool in fleet.pools if gets_no_helper)
+    needed = {name: Prevented.AVAILABILITY for vms in by_pool if len(vms) == 1 for name in vms}
+    if fleet.quorum and len(it.now.members) == 2:
+        needed = dict.fromkeys(it.now.members, Prevented.QUORUM) | needed
     return {
         work.instance
         for work in plan.disruptions
         if work.reason is Reason.MAINTENANCE and work.stage is Stage.PENDING
-        if work.waits and work.waits.reason is Prevented.QUORUM
+        if work.waits and work.waits.reason is needed.get(work.instance)
     }
 
 
 def _work_on_others(plan: Plan, left: Iterable[str]) -> bool:
-    """Whether VMs are being worked on or wait for it. Rebalancing may wait for a better place for good, but not for ``perHour``."""
+    """Whether VMs are being worked on or wait for it. Rebalancing may wait for a better place for good, but not for a time."""
     return any(
         work.stage is not Stage.RESTING and work.instance not in left
         for work in plan.disruptions
         if not (work.reason in _REBALANCING and work.stage is Stage.PENDING)
-        or (work.waits and work.waits.reason is Prevented.PER_HOUR)
+        or (work.waits and work.waits.reason in _PACING and work.waits.until)
     )
 
 
@@ -501,14 +579,18 @@ def bad_template_is_not_proven(it: Situation) -> Iterator[str]:
 
 
 def few_creations(it: Situation, since: float) -> Iterator[str]:
-    """I38: without faults or edits, each place gets at most two new VMs that work, and one more for each operation."""
+    """I38: without faults or edits, each place gets at most two new VMs that work, and one more for each operation.
+
+    A version of a followed image is a rollout of its own, after that of an edit: docs/concepts/rollouts.md.
+    """
     worked = it.world.checker.began_to_work
     new = [name for name, at in worked.items() if at > since and name.startswith(it.fleet.ref.name)]
     rules = [pool.autoscale for pool in it.fleet.pools]
     counts = sum(max(pool.replicas, most) for pool, _, most in it.ranges)
     places = sum(found.max_replicas for found in rules if found) or counts
     has_maintenance = Event.MAINTENANCE in it.world.events.happened
-    most = places * (2 + len(it.fleet.operations) + has_maintenance) + 2
+    follows_image = it.world.options.traits.follows_image
+    most = places * (2 + len(it.fleet.operations) + has_maintenance + follows_image) + 2
     if len(new) > most:
         yield f"{len(new)} new VMs for {places} places: {new}"
 
@@ -518,22 +600,26 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
 
     No VM is deleted for a limit, so a place may stay that people have added, or that existed twice in a move between pools.
     """
-    specs, prefix = it.world.specs_of(it.fleet.ref), f"{it.fleet.ref.name}-"
-    limits = [spec.limits.max_hourly_cost for spec in specs]
-    highest = max(inf if limit is None else float(limit) for limit in limits)
-    added = {name for name in it.world.checker.by_people if name.startswith(prefix)}
-    added.update(name for spec in specs for name in spec.adopt)
-    cost = least_cost(it.fleet, [it.now], it.now.members.values())
-    places = len(added) + it.world.checker.moved_between_pools[it.fleet.ref.name]
+    checker, ref = it.world.checker, it.fleet.ref
+    highest, cost = (
+        checker.highest_limit(ref),
+        least_cost(it.fleet, [it.now], it.now.members.values()),
+    )
+    places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
     if cost > highest + REGULAR_PRICE * places and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
 
 def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
-    """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted."""
+    """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted.
+
+    Each lost VM may have moved: its zone has one less, and another one more.
+    """
+    moved = len(it.world.checker.lost_vms(it.fleet, it.now))
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
-        if excess > max(0, was.get(promise, 0)):
+        by_lost_vms = moved * (2 if promise.startswith("maxSkew") else 1)
+        if excess > max(0, was.get(promise, 0)) + by_lost_vms:
             zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
 

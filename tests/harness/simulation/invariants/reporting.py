@@ -116,11 +116,11 @@ def ready_matches_observation(
         return
     if (ready is ConditionStatus.TRUE) is not expected and not plan.stuck:
         yield f"Ready is {ready}: {running} of {present} run, {wanted} wanted, {len(plan.steps)} steps: {condition.message}"
-    if (
-        ready is ConditionStatus.TRUE
-        and view.true_counts
-        and (wanted, wanted) not in view.true_counts
-    ):
+    # A VM that is off and was replaced may stay, if the plan says why.
+    replaced = {one.name for one, is_absent in zip(seen.owned, absent, strict=True) if is_absent}
+    kept = len(replaced & {blocked.instance for blocked in plan.blocked})
+    is_true = any(runs == wanted >= exist - kept for runs, exist in view.true_counts)
+    if ready is ConditionStatus.TRUE and view.true_counts and not is_true:
         yield f"Ready is True: {wanted} wanted, and the true counts were {view.true_counts}(running, existing)"
 
 

@@ -11,6 +11,7 @@ from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.options import Coordination
 
 if TYPE_CHECKING:
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
 
@@ -42,6 +43,8 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     # A scale-in takes unhealthy and stopped VMs in any order: docs/concepts/placement.md.
     deleted = [name for name in deleted if name not in truth.last_unhealthy]
     running, wanted = max(running for running, _ in counts), sum(change.wanted.values())
+    # A VM that Azure is starting is as good as a new one. I27 keeps those that are set up.
+    running += sum(vm.life.phase is Phase.STARTING for vm in truth.active_members(change.ref))
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
     if len(deleted) > max(0, running - wanted) + early:
@@ -60,11 +63,9 @@ def served_vms_stay(truth: GroundTruth, change: Change) -> None:
             truth.world.report("I4", f"{name} has served, is {phase}, and is deleted as {reason}")
 
 
-def _stands_in(truth: GroundTruth, change: Change, name: str) -> bool:
-    """Whether a VM was created for another one that still exists, so that it is surplus without any edit."""
-    found = truth.record(change.ref, name)
-    originals = {found.tags.get(REPLACES), found.tags.get(SUBSTITUTE_FOR)} if found else set()
-    return any(vm.name in originals for vm in truth.active_members(change.ref))
+def _places(vm: InstanceRecord) -> set[str]:
+    """Return the names of a VM and of those that it was created for. Of two VMs in one place, one goes without any edit."""
+    return {vm.name, *filter(None, map(vm.tags.get, (REPLACES, SUBSTITUTE_FOR)))}
 
 
 def side_effects_approved(truth: GroundTruth, change: Change) -> None:
@@ -82,11 +83,14 @@ def side_effects_approved(truth: GroundTruth, change: Change) -> None:
         if one.name.lower() not in named
     )
     requested = own - Counter(change.wanted)
+    left = {vm.name: _places(vm) for vm in truth.active_members(change.ref)}
     for name, reason in intent.reasons.items():
+        places = left.pop(name, set())
+        is_shared = any(places & others for others in left.values())
         pool = truth.pools.get(name.lower(), "")
         is_requested = requested[pool] > 0
         requested[pool] -= 1
-        adopts = pool in with_adopted and not (is_requested or _stands_in(truth, change, name))
+        adopts = pool in with_adopted and not (is_requested or is_shared)
         is_side_effect = reason == "PoolRemoved" or (reason == "ScaleIn" and adopts)
         if is_side_effect and not truth.world.approved(intent.fleet):
             truth.world.report("I9", f"{name} is deleted as {reason} without an approval")
