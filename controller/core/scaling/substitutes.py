@@ -63,7 +63,10 @@ def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping
     # Places belong to pools, and a VM may have joined another one than the VM that it was created for.
     by_place = {(context.pools[vm.name].name, vm.name): vm for vm in members}
     sharing: dict[tuple[str, str], list[Member]] = {}
-    working_first = sorted(members, key=lambda vm: (context.health[vm.name] is Answer.NO, vm.name))
+    tagged = [
+        vm for vm in members if SUBSTITUTE_FOR in vm.instance.tags or REPLACES in vm.instance.tags
+    ]
+    working_first = sorted(tagged, key=lambda vm: (context.health[vm.name] is Answer.NO, vm.name))
     for vm in sorted(working_first, key=lambda vm: SUBSTITUTE_FOR in vm.instance.tags):
         if name := vm.instance.tags.get(SUBSTITUTE_FOR) or vm.instance.tags.get(REPLACES):
             place = (context.pools[vm.name].name, name)

@@ -70,5 +70,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
 def _originals(context: PlanningContext) -> dict[str, str]:
     """Return the VM for which each substitute was created, by the name of the substitute, if that VM or an earlier substitute exists."""
     named = {one.name: one.instance.tags.get(SUBSTITUTE_FOR, "") for one in context.by_phase.active}
+    if not any(named.values()):
+        return {}
     later = {one.name for one in lost.substitutes(context).values()}
     return {new: old for new, old in named.items() if old in named or new in later}
