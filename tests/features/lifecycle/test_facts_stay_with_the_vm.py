@@ -216,6 +216,9 @@ def partly_off(size: int, running: int, **spec: Any) -> ScalingFleet:
     web = ScalingFleet(autoscale={"minReplicas": size, "maxReplicas": size}, scaleIn=KEEP, **spec)
     web.edit(autoscale={"minReplicas": running, "maxReplicas": size})
     web.scale(running, minutes=24 * 60)
+    web.run(1)
+    if web.plan.approval:
+        web.approve()
     web.reach(running)
     return web
 
