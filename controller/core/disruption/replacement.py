@@ -165,6 +165,9 @@ class _Advancer:
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None
+        if needed_back and not is_under_way(context, one.member, record):
+            outcomes.add(one, record, Stage.DRAINING, needed_back)
+            return
         record, state = (
             drain.draining(context, one, record) if is_drained else (record, drain.DrainState())
         )

@@ -557,3 +557,21 @@ def test_recorded_drain_needs_its_place() -> None:
     web.write_tags(web.tags | {tags.LEAVING: f"{recorded.text} {web.tags[tags.LEAVING]}"})
     web.run(3)
     assert web.names("drain") == [vm(1)]
+
+
+def test_no_drain_while_another_returns() -> None:
+    """A drain that is only recorded stops no connections while the floor lacks a VM whose drain is still being undone."""
+
+    def never_back(call: HookCall) -> HookResult:
+        return HookResult.PENDING if call.phase is HookPhase.CANCEL else HookResult.DONE
+
+    update = {"maxSurge": 1, "maxUnavailable": 1, "steps": []}
+    web = RunningFleet({"consul": never_back}, update=update, drain=HOOK, placement=ONE_ZONE)
+    web.scenario(quotas={"cores": 6})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    returning = web.disruption_records[vm(1)].undrained()
+    recorded = replace(returning, key="2").draining(web.region.clock.now)
+    web.write_tags(web.tags | {tags.LEAVING: f"{returning.text} {recorded.text}"})
+    web.run(3)
+    assert web.names("drain") == [vm(1)]
