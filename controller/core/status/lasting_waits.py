@@ -95,7 +95,9 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
             return None
         return context.memory.lasting_wait or _with_cause(context, plan, waits, missing)
     has_end = plan.awaits_start or any(end > context.now for end in _ends(context, plan, missing))
-    is_behind_job = awaits_job(plan) and all(wait.reason in _FOR_WORK for wait in waits)
+    # If all VMs serve, what the floor lacks is a substitute, and the busy VM may have the surge.
+    for_work = _FOR_WORK if missing else _FOR_WORK | {Prevented.AVAILABILITY}
+    is_behind_job = awaits_job(plan) and all(wait.reason in for_work for wait in waits)
     if has_end or is_behind_job or _awaits_event(context, plan, missing):
         return None
     return _with_cause(context, plan, waits, missing)

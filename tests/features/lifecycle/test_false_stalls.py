@@ -194,3 +194,14 @@ def test_warm_vm_may_take_a_place() -> None:
     web.by_hand(vm(1), PowerOperation.POWER_OFF)
     assert stall_before(web, lambda: web.sent("create")) is None
     web.until(lambda: web.stalled == "InstancesStopped")
+
+
+def test_busy_substitute_keeps_the_surge() -> None:
+    """An operation whose substitute has to wait for the job of an earlier substitute stalls nothing."""
+    web = WorkerFleet(update={"maxSurge": 1}, **pools(a=1, b=1))
+    web.jobs = {vm(3): 1}
+    web.edit(operations=[{"id": "restart", "do": "Restart", "members": "all"}])
+    assert stall_before(web, lambda: web.minute > 60) is None
+    assert len(web.sent("restart")) == 1
+    web.jobs = {}
+    assert stall_before(web, lambda: web.last.converged) is None
