@@ -16,6 +16,7 @@ from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
 from tests.harness.simulation.moments import version_of, with_latest_image
+from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
@@ -83,9 +84,10 @@ class Ending:
         longest = waits.total_seconds() + 3600 + 2 * world.options.resync + 15 * 60
         update = world.options.traits.update or {}
         each_vm = 30 + 900 * world.options.traits.health
-        return (
-            1.5 * longest + each_vm * world.options.max_replicas + 4 * 3600 * ("perHour" in update)
-        )
+        # Repair replaces no VM in its first hour, and stops only after three replacements have failed.
+        repairs_in_vain = world.options.traits.repair and Event.LATE_IMAGE in world.events.happened
+        hours = 4 * ("perHour" in update) + 3 * bool(repairs_in_vain)
+        return 1.5 * longest + each_vm * world.options.max_replicas + 3600 * hours
 
     async def _wait_for_rest(self) -> dict[str, str] | None:
         """Wait until all fleets rest, and return the obstacle of each, which is empty if it matches its spec."""

@@ -16,6 +16,7 @@ from tests.harness.simulation.moments import first_name, recorded_count
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from controller.core.autoscale.replicas import PoolCount
     from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
@@ -52,10 +53,13 @@ def _applies(period: Block | None, at: float, *, later: float, earlier: int) -> 
     return bool(period["from"] + later <= at / 60 < (period["until"] or inf) - earlier)
 
 
+def _entry(pool: Pool, moment: Moment) -> PoolCount | None:
+    return parse_counts(joined(moment.set_tags, REPLICAS)).get(key_of_pool(pool.name))
+
+
 def _lead(pool: Pool, moments: Sequence[Moment]) -> int:
     """Return how many minutes early VMs may be started. Only the scale set records when a process saw each one serve."""
-    entries = (parse_counts(joined(moment.set_tags, REPLICAS)) for moment in moments)
-    own = filter(None, (found.get(key_of_pool(pool.name)) for found in entries))
+    own = filter(None, (_entry(pool, moment) for moment in moments))
     leads = (ceil(entry.state.startup.lead.total_seconds() / 60) + 1 for entry in own)
     return max([_LEAD_MINUTES, *leads])
 
@@ -158,9 +162,12 @@ def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator
     if count is None or (bounds is None and rules):
         return
     if bounds is None:
-        # Whether or not an override has ended, the VMs that neither it nor the spec wants go in the end.
+        # Only the scale set shows whether an override has ended. The VMs that neither it nor the spec wants go in the end.
+        entry = _entry(pool, now)
+        kept = entry.state.override.replicas if entry and entry.state.override else 0
         overrides = world.events.overrides[fleet.ref.name, first_name(pool.name)]
-        if count > (most := max(pool.replicas, *(asked.count for asked in overrides))):
+        asked = max(override.count for override in overrides)
+        if count > (most := max(pool.replicas, min(kept, asked))):
             yield f"pool {pool.name!r} has the count {count}, and needs at most {most}"
         return
     least, most = pool.replicas, pool.replicas

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -165,7 +166,7 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         out = (records.get(name) for name in one.taken | one.moments[-1].drained)
         others = sum(bool(record and record.reason != one.reason) for record in out)
         limits = replace(limits, missing=min(limits.missing, others))
-    excused = replace(one, taken=frozenset()).others(pool, _not_waited_for)
+    excused = replace(one, taken=frozenset()).others(pool, partial(_not_waited_for, one.fleet))
     if one.reason in REPLACED:
         excused -= {name for name in excused if all(_is_substitute(at, name) for at in one.moments)}
     by_person = any(record.stays_drained for record in one.disruption_records)
@@ -202,14 +203,23 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     return max(least, min(1, limits.wanted - limits.missing))
 
 
-def _not_waited_for(moment: Moment) -> frozenset[str]:
-    """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more."""
+def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
+    """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more.
+
+    A younger one counts if the spec protects it and has another template now: nothing replaces it, and no new VM is like it.
+    """
+    kept = {
+        name
+        for name, vm in moment.vms.items()
+        if name in fleet.holds and (pool := pool_of(fleet, vm))
+        if fleet.update.is_given and version_of(vm) != version_in(pool)
+    }
     return frozenset(
         name
         for name, vm in moment.vms.items()
         if (name in moment.disruption_records and moment.disruption_records[name].is_by_person)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
-        or (name not in moment.serving and moment.at - vm.created_at > _DAY)
+        or (name not in moment.serving and (name in kept or moment.at - vm.created_at > _DAY))
     )
 
 
@@ -226,7 +236,8 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     If that pool has the fleet's whole surge, the others also lack their VMs that do not serve: they can get no successor meanwhile.
     """
     own = one.others(one.pool, lambda at: at.serving)
-    if pool is not None or len(own | one.others(one.pool, _not_waited_for)) < one.pool.replicas:
+    excused = one.others(one.pool, partial(_not_waited_for, one.fleet))
+    if pool is not None or len(own | excused) < one.pool.replicas:
         return 0
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
     if not any(had[name].tags.get(tags.REPLACES) in had for name in own & had.keys()):

@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
@@ -78,7 +79,8 @@ def ready_matches_observation(
     ]
     present = absent.count(False)
     # A VM that is starting or has no power state is not replaced, but it does not count as Ready.
-    has_probe = truth.world.options.traits.health
+    # A spec that was cut off may have lost its probe.
+    has_probe = any(has_health_extension(pool.template) for pool in fleet.pools)
     unclear = {
         one.name
         for one, phase in zip(seen.owned, phases, strict=True)
