@@ -165,7 +165,7 @@ class _Advancer:
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None
-        if needed_back and not is_under_way(context, one.member, record):
+        if needed_back and not (one.is_imminent or is_under_way(context, one.member, record)):
             outcomes.add(one, record, Stage.DRAINING, needed_back)
             return
         record, state = (

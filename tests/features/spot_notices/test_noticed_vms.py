@@ -8,7 +8,9 @@ from typing import Any
 
 import pytest
 
+from controller.core.model import tags
 from controller.core.model.hooks import HookResult
+from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import Notices, NoticeType
 from controller.engine.spot_notices.inbox import Inbox
 from providers.simulated.world.scenario import CapacityLimit
@@ -254,3 +256,20 @@ def test_notice_of_a_locked_vm() -> None:
     web.run(3)
     assert web.plan.disruptions
     assert (web.last.converged, web.stalled) == (True, None)
+
+
+def test_preempt_while_another_returns() -> None:
+    """A VM that is about to be evicted is drained, although the floor awaits another whose drain is being undone."""
+    update = {"maxSurge": 2, "maxUnavailable": 0, "steps": []}
+    web = SpotFleet(update=update, placement={"zones": ["1"]})
+    web.missing = 2
+    web.scenario(quotas={"cores": 8, "lowPriorityCores": 8})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    returning = web.disruption_records[vm(1)].undrained()
+    noticed = replace(returning, key="2", reason=Reason.EVICTION_NOTICE)
+    recorded = noticed.draining(web.region.clock.now)
+    web.write_tags(web.tags | {tags.LEAVING: f"{returning.text} {recorded.text}"})
+    web.reporting = {vm(2): PREEMPT}
+    web.one_pass()
+    assert web.names("drain") == [vm(1), vm(2)]
