@@ -96,7 +96,9 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
         return context.memory.lasting_wait or _with_cause(context, plan, waits, missing)
     has_end = plan.awaits_start or any(end > context.now for end in _ends(context, plan, missing))
     # If all VMs serve, what the floor lacks is a substitute, and the busy VM may have the surge.
-    for_work = _FOR_WORK if missing else _FOR_WORK | {Prevented.AVAILABILITY}
+    # But the end of a job does not help a substitute that Azure refuses.
+    is_refused = any(blocked.reason in REFUSED for blocked in plan.obstacles)
+    for_work = _FOR_WORK if missing or is_refused else _FOR_WORK | {Prevented.AVAILABILITY}
     is_behind_job = awaits_job(plan) and all(wait.reason in for_work for wait in waits)
     if has_end or is_behind_job or _awaits_event(context, plan, missing):
         return None

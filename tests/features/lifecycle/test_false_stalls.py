@@ -14,6 +14,7 @@ from providers.simulated.world.scenario import (
     Call,
     CallFailure,
     CallFault,
+    CapacityLimit,
     CreationFault,
     CreationOutcome,
     RefusedChange,
@@ -205,3 +206,15 @@ def test_busy_substitute_keeps_the_surge() -> None:
     assert len(web.sent("restart")) == 1
     web.jobs = {}
     assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_job_hides_no_lack_of_capacity() -> None:
+    """The end of a job in another pool gives no capacity to a substitute, so that fleet is stalled meanwhile."""
+    web = WorkerFleet(update={"maxSurge": 3}, **pools(a=1, b=2))
+    web.jobs = {vm(2): 1, vm(3): 1}
+    web.given_up = {vm(serial) for serial in range(4, 99)}  # Their creation fails.
+    web.edit(**pools(a=1, b=1))
+    web.run(5)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(operations=[{"id": "restart", "do": "Restart", "members": [vm(1)]}])
+    assert stall_before(web, lambda: web.minute > 90) == "Availability"
