@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
-from controller.core.model.tags import ROLLOUT
+from controller.core.model.tags import ROLLOUT, VALUE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -243,5 +243,12 @@ def _progress(entry: re.Match[str]) -> Progress:
 
 def format_progress(entries: Iterable[Progress]) -> str:
     """Return the value of ``evenkeel-rollout``. If there is no room for all pools, the last ones are only reported."""
-    parts = tag_values.split(" ".join(entry.text for entry in entries))
+    parts = tag_values.split(" ".join(map(_fitting_text, entries)))
     return " ".join(parts[: tag_values.MAX_PARTS])
+
+
+def _fitting_text(entry: Progress) -> str:
+    """Return an entry without the last ranges of skipped VMs for which a tag has no room."""
+    while len(entry.text) > VALUE_LIMIT and entry.skipped:
+        entry = replace(entry, skipped=entry.skipped[:-1])
+    return entry.text

@@ -368,6 +368,18 @@ def test_tag_can_be_read_again() -> None:
     assert parse_progress("x 3f2a:9fa0c1Z0") == {}
 
 
+def test_skipped_serials_fit_into_the_tag() -> None:
+    """An entry is never split, so it keeps only as many ranges of skipped VMs as a tag has room for."""
+    skipped = tuple(range(first, first + 2) for first in range(100_000, 100_032, 4))
+    entry = Progress("3f2a", "9fa0c1", State.ROLLING, 1, Pause.FAILED, "71b0d2", NOW, 100_040)
+    entry = replace(entry, failed=8, counted=tuple(range(100_040, 100_048)), skipped=skipped)
+    entry = replace(entry, image="20348.2849.241102", good_image="20348.2762.241006", edit=12)
+    entry = replace(entry, before=100_000, steps="1ba", is_new=True)
+    text = format_progress([entry])
+    assert len(text) <= tags.VALUE_LIMIT
+    assert parse_progress(text) == {"3f2a": replace(entry, skipped=skipped[:-1])}
+
+
 @pytest.mark.parametrize("minutes", [-600, 600])
 def test_clock_that_was_set(minutes: int) -> None:
     """A time in the future only makes the step longer, and never ends it early."""
