@@ -16,7 +16,6 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
-from providers.base import ProvisioningState
 from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
@@ -435,14 +434,7 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
     assert stall.plan is not None
     assert stall.observed is not None
-    # A missing approval always stalls (I21). It is no longer needed if the surplus was a failed creation, which might have run.
-    failed = sum(
-        vm.instance.provisioning_state is ProvisioningState.FAILED for vm in stall.observed.owned
-    )
-    was_failed = stall.plan.desired < stall.plan.observed <= stall.plan.desired + failed
-    if stall.plan.desired == len(done.now.members) and not (
-        stall.plan.awaits_approval and was_failed
-    ):
+    if stall.plan.desired == len(done.now.members):
         said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
