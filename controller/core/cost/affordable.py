@@ -39,8 +39,10 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     doubles = find_doubles(context, members)
     single = [vm for vm in members if vm.name not in doubles]
     growth = _Growth(context, allowance(context, single))
+    # A VM that is there for work on another one gets no place of its own: the planner would want a further one for that work.
+    staying = {name for name, other in doubles.items() if other not in context.disruption_records}
     for pool in fleet.pools:
-        growth.keep(pool, [vm for vm in context.members_of(pool, members) if vm.name in doubles])
+        growth.keep(pool, [vm for vm in context.members_of(pool, members) if vm.name in staying])
     for pool in fleet.pools:
         growth.grow(pool)
     if not growth.refusals:
@@ -48,13 +50,10 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     counts = _counts(context, growth, single)
     pools = {pool.name: pool.limited_to(counts[pool.name]) for pool in fleet.pools}
     refused = (why for name, why in growth.refusals.items() for _ in range(pools[name].over_limit))
-    # A replacement ends whatever the limits say.
-    records = context.disruption_records
-    kept = {name: why for name, why in growth.undecided.items() if doubles[name] not in records}
     return replace(
         context.with_pools(pools),
         over_limit=tuple(refused),
-        blockers=DeletionBlockers({**kept, **context.blockers.by_name}),
+        blockers=DeletionBlockers({**growth.undecided, **context.blockers.by_name}),
     )
 
 

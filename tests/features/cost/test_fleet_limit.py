@@ -365,3 +365,14 @@ def test_frozen_surplus_keeps_its_money() -> None:
     web.fleet = replace(web.fleet, is_frozen=True)
     web.run(3)
     assert (web.sent("create", "delete"), "CostLimit" in web.waits) == ([], True)
+
+
+def test_successor_takes_no_place() -> None:
+    """A replacement ends if the limit has room for its Spot successor, but not for the Regular VM that the pool lacks."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": 1, "regularPercentageAboveBase": 50}
+    web = PricedFleet(1.5, replicas=2, spot=spot)
+    web.missing = 1
+    web.edit(replicas=3)
+    web.ask(vm(2))
+    web.run(20)
+    assert (web.serving, web.stalled) == ({vm(1), vm(3)}, "CostLimit")
