@@ -258,8 +258,8 @@ class Blocked:
     """A wanted change that is blocked.
 
     ``until`` is when it may be tried again; None if that is unknown. ``optional``: no other change waits for it,
-    because the VM does not run and is replaced, or a rollout skips it. ``stalls``: it is a wait for another fleet that may never
-    end, and that fleet does not report it. ``passes``: it is a wait for other fleets that go on without a person.
+    because the VM does not run and is replaced, or a rollout skips it. ``stalls``: a person has to act although the wait may end, as for
+    another fleet that does not report it. ``passes``: it is a wait for other fleets that go on without a person.
     """
 
     reason: Prevented

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import Phase
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
 from controller.core.model.events import EventReason
 from controller.core.model.reasons import SELF_ENDING, Prevented
@@ -66,6 +67,8 @@ _BROKEN_VMS = frozenset(
 
 _UNTIL_VMS_CHANGE = _BROKEN_VMS | (_LACK_OF_ROOM - REFUSED)
 
+_NEVER_RAN = frozenset({Phase.FAILED_CREATE, Phase.HUNG})
+
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
 
@@ -94,12 +97,14 @@ def stalled_condition(
 
 def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterator[tuple[str, str]]:
     """Yield each reason with its message. A cause comes before what follows from it."""
-    if plan.approval is not None and plan.awaits_approval:
+    if plan.approval is not None and plan.awaits_approval and not _surplus_has_failed(plan):
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
     continues = goes_on(plan, now)
     for blocked in () if plan.steps else plan.obstacles:
         has_no_end = blocked.until is None and blocked.reason not in _PASSING
-        if has_no_end and not _may_be_cleared(blocked, plan, continues=continues):
+        if (has_no_end or blocked.stalls) and not _may_be_cleared(
+            blocked, plan, continues=continues
+        ):
             yield blocked.reason.value, _with_subject(blocked)
     if continues:
         mismatches = [found for found in mismatches if found.reason not in _UNTIL_VMS_CHANGE]
@@ -119,6 +124,17 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
     if stopped and not (is_changing(plan) and will_change(plan)):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
     yield from _locked_work(plan)
+
+
+def _surplus_has_failed(plan: Plan) -> bool:
+    """Whether a fleet has too many VMs only because of failed creations, which are deleted without an approval."""
+    if plan.approval and plan.approval.removes_pool:
+        return False
+    failed = {name for name, found in plan.not_available.items() if found.phase in _NEVER_RAN}
+    kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
+    # Those that are off do not count as VMs of the fleet.
+    going = failed - kept - set(plan.undeleted_failures)
+    return 0 < plan.desired < plan.observed <= plan.desired + len(going)
 
 
 def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:

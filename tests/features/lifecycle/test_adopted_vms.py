@@ -18,7 +18,7 @@ from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
-from providers.simulated.world.scenario import BadTemplate
+from providers.simulated.world.scenario import BadTemplate, CreationFault, CreationOutcome
 from tests.harness.running_fleet import (
     IMAGE,
     NEW,
@@ -503,3 +503,19 @@ def test_replacement_ends_no_wait_for_approval() -> None:
     web.approve()
     web.converge()
     assert (len(web.vms), "anna" in web.vms) == (3, False)
+
+
+@pytest.mark.parametrize(("is_locked", "stalls"), [(False, None), (True, "ApprovalNeeded")])
+def test_adoption_beside_a_hung_creation(*, is_locked: bool, stalls: str | None) -> None:
+    """A VM that is adopted in place of a hung creation stalls the fleet only if that one cannot be deleted."""
+    web = RunningFleet(replicas=1)
+    create_by_hand(web, "anna", "2", {})
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=1),))
+    web.edit(replicas=2)
+    web.run(3)
+    if is_locked:
+        web.lock(vm(2))
+    web.edit(adopt=["anna"])
+    web.skip(60)
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled == stalls

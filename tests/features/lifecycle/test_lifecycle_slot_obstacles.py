@@ -158,11 +158,12 @@ def test_swapped_disk() -> None:
 
 
 def test_all_spot_vms_deallocated() -> None:
-    """If all VMs are held after an eviction, the plan says that their slots wait, and how to end that."""
+    """If all VMs are held after an eviction, the fleet is stalled and says that their slots wait, and how to end that."""
     web = SlotFleet(spot={"evictionPolicy": "Deallocate"})
     for name in list(web.vms):
         web.evict(name)
     web.until(lambda: "its slot waits: start or delete it" in web.blocked, 10)
+    assert web.stalled == "Held"
 
 
 def test_record_of_a_large_fleet() -> None:

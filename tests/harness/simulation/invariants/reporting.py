@@ -181,7 +181,11 @@ def plan_is_reported(
         name = _CONDITION_OF.get(blocked.reason)
         if name and reported.condition(name).status is not ConditionStatus.TRUE:
             yield f"{blocked.reason} is blocked, but {name} is not True"
-    if report.awaits_approval and reported.condition("Stalled").status is not ConditionStatus.TRUE:
+    # Failed creations are deleted without an approval, and I37 finds a fleet that stays as it is.
+    phases = (classify(vm.instance, report.observed.observed_at) for vm in report.observed.owned)
+    failed = sum(phase in {Phase.FAILED_CREATE, Phase.HUNG} for phase in phases)
+    needs_person = report.awaits_approval and not 0 < plan.observed - plan.desired <= failed
+    if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
 
 
