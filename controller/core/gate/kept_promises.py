@@ -16,6 +16,7 @@ from controller.core.disruption.budget import budget_of
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.tags import REPLACES
 from controller.core.model.topology import for_scale_in
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
@@ -197,7 +198,16 @@ def needing_moves(context: PlanningContext, pool: Pool, *, without: Collection[s
 
 
 def awaits_move(context: PlanningContext, active: Sequence[Member], pool: Pool) -> bool:
-    """Whether a marked VM waits for a successor that only a move can create, because its pool has enough VMs without it."""
+    """Whether a marked VM needs a successor that only a move can create, because its pool has enough VMs without it."""
     awaited = context.decisions.awaited
     is_awaited = awaited is not None and bool(awaited.origins_of(pool.name))
-    return is_awaited and len(context.members_of(pool, active)) >= pool.count
+    # A broken VM does not wait, but its deletion may end the scale-in, after which nothing is moved any more.
+    is_needed = is_awaited or bool(context.members_of(pool, _broken_without_successor(context)))
+    return is_needed and len(context.members_of(pool, active)) >= pool.count
+
+
+def _broken_without_successor(context: PlanningContext) -> list[Member]:
+    marked = context.decisions.replacing.keys() & being_replaced(context)
+    active = context.by_phase.active if marked else ()
+    marked -= {vm.instance.tags.get(REPLACES, "") for vm in active}
+    return [vm for vm in active if vm.name in marked and is_broken(context, vm)]

@@ -551,3 +551,15 @@ def test_stall_outlasts_each_attempt() -> None:
     assert web.stalled
     web.fill()
     web.converge()
+
+
+def test_broken_surplus_gets_a_successor() -> None:
+    """If a scale-in meets the replacement of a zone's only VM, which is broken, that zone still gets the VM that its promise needs."""
+    web = Web(replicas=4, update=quick())
+    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    web.region.make_unhealthy(alone)
+    web.ask(alone)
+    web.until(lambda: not web.disruption_records[alone].waits)
+    web.edit(replicas=2, spare="Zone")
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
