@@ -53,8 +53,11 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
     # Without ``evenkeel-set-up``, nothing would show after its removal that an extension had failed.
     has_failure = any(has_failed_extension(vm.instance) for vm in created)
+    is_remembered = any(_is_only_remembered(context, vm) for vm in created)
+    # Once the other tags are back, its lack would mean that these VMs were created without extensions.
+    is_lost = context.observed.serials is None and len(done) < len(created)
     needs_first_value = _is_missing(context.observed) and (
-        is_creating or has_failure or any(_is_only_remembered(context, vm) for vm in created)
+        is_creating or has_failure or is_remembered or is_lost
     )
 
     if not (needs_update or needs_first_value):

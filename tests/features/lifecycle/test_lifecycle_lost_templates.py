@@ -166,3 +166,15 @@ def test_repair_leaves_a_begun_rollback() -> None:
     _lose_templates(web)
     web.run(5)
     assert (web.sent("restart"), web.disruption_records[vm(7)].reason) == ([], "Drifted")
+
+
+def test_extensions_after_lost_tags() -> None:
+    """A new VM whose template is lost gets the extensions of the spec although the scale set loses its tags, too."""
+    web = RunningFleet(replicas=1)
+    web.edit(NEW, replicas=2)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0")
+    _lose_templates(web)
+    web.write_tags({})
+    web.run(10)
+    assert web.names("install") == [vm(2)]
