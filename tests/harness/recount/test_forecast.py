@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.later_steps import with_later_steps
+from controller.core.model.serials import serial_of
 from controller.formats.views.plan_rows import totals_of
 from controller.spec.values import Fleet, Share, SizeChoice, Update, UpdateStep
 from tests.engine.reconcile_setup import a_provider, one_pass
@@ -48,4 +49,9 @@ def test_summary_is_what_happens(seed: int) -> None:
     totals = totals_of([with_later_steps(fleet, report.observed, report.memory, report.plan)])
     converge_all(provider, fleet, timeout_seconds=10_000)
     after = set(live_members(provider.region, fleet.ref))
-    assert (totals.create, totals.delete) == (len(after - before), len(before - after))
+    # A scale-out during a rollout creates VMs with the earlier template, which are deleted again.
+    last_before, last = (
+        max(map(serial_of, names), default=0) for names in (before, before | after)
+    )
+    created = last - last_before
+    assert (totals.create, totals.delete) == (created, len(before) + created - len(after))
