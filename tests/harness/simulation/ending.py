@@ -10,6 +10,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.snapshots import parse_serials
+from controller.core.model.tag_values import joined
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.core.rollout.progress import Pause, State
 from tests.harness.simulation.event_loop import pass_time
@@ -21,6 +22,7 @@ from tests.harness.simulation.options import Event
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from providers.base import ScaleSetRef
+    from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.world import World
 
 _CHECK_SECONDS = 45.0
@@ -125,11 +127,17 @@ class Ending:
         state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        # A pause keeps the rollout of a new version from beginning, as ``minAgeDays`` does.
+        return outcomes.situation(world, with_latest_image(fleet, self._due_version(now)), now)
+
+    def _due_version(self, now: Moment) -> str:
+        """Return the latest version of a followed image, unless a pause keeps it waiting, or it was rolled back with good reason."""
+        events = self._world.events
+        latest = events.latest_image
+        has_failed = f":{latest}!" in joined(now.set_tags, tags.IMAGES)
+        is_given_up = has_failed and (latest in events.bad or Event.UNDO in events.happened)
         ended = (one for one in now.progress.values() if one.state in {State.IDLE, State.DONE})
-        held = next((one.image for one in ended if one.pause is Pause.ASKED), "")
-        fleet = with_latest_image(fleet, held or world.events.latest_image)
-        return outcomes.situation(world, fleet, now)
+        held = (one.image for one in ended if is_given_up or one.pause is Pause.ASKED)
+        return next(held, "") or latest
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or sleeps until a known time."""
