@@ -158,16 +158,16 @@ def moves(
     There are none while other VMs change, and at most as many as the surge.
     """
     # A VM that has a substitute only for a restart keeps its place.
-    by_phase, returning = (
-        context.by_phase,
-        context.decisions.replacing.keys() - being_replaced(context),
-    )
+    by_phase, marked = context.by_phase, being_replaced(context)
+    returning = context.decisions.replacing.keys() - marked
     rule = for_scale_in_of(
         context, (*active, *(vm for vm in by_phase.active if vm.name in returning))
     )
     survival = rule.promises.survival(shrinking.name) if rule else None
     is_replacing = context.decisions.replacing and not awaits_move(context, active, shrinking)
-    is_changing = by_phase.creating or by_phase.deleting or is_replacing
+    # The successor of another VM has used the surge, also in the pass in which that VM loses its turn.
+    has_successor = any(vm.instance.tags.get(REPLACES) in marked for vm in by_phase.active)
+    is_changing = by_phase.creating or by_phase.deleting or is_replacing or has_successor
     if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
         return
     for pool in sorted(rule.promises.pools(survival), key=lambda pool: pool is not shrinking):

@@ -77,6 +77,14 @@ def test_second_edit_keeps_reachable_vms(kind: str, count: int) -> None:
     fleet.finish(THIRD)
 
 
+def test_unused_successor_counts_as_surge(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No voter is moved for the quorum while the successor of a VM that has just lost its turn has the surge."""
+    monkeypatch.setattr("tests.harness.running_fleet.PASS_SECONDS", 20)
+    fleet = Abandoned("quorum", 2)
+    fleet.web.edit(template=fleet.make(THIRD))
+    fleet.finish(THIRD)
+
+
 def test_guard_lets_unreachable_vm_go() -> None:
     """The guard accepts the deletion of a VM that runs but gets no traffic, also if too few others run."""
     web = Abandoned("plain", 1).web
