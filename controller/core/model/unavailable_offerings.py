@@ -121,8 +121,7 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
 
     Several creations that were requested before the first of them failed count as one failure.
     """
-    # Rounded up to what ``evenkeel-scarcity`` stores, so that no failure counts twice.
-    failed_at = datetime.fromtimestamp(ceil(failed.failed_at.timestamp()), UTC)
+    failed_at = _as_stored(failed.failed_at)
     new = _scope(replace(failed, failed_at=failed_at))
     known = next(
         (one for one in (*memory.unavailable, *memory.half_open) if _key(one) == _key(new)), None
@@ -133,6 +132,11 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
         failures = known.failures + 1
         new = replace(new, failures=failures, until=failed_at + delay(failures))
     return remember(memory, (new,), now)
+
+
+def _as_stored(time: datetime) -> datetime:
+    """Return a time as ``evenkeel-scarcity`` stores it. It is rounded up, so that no failure counts twice."""
+    return datetime.fromtimestamp(ceil(time.timestamp()), UTC)
 
 
 def _scope(failed: FailedCreation) -> UnavailableOffering:
@@ -185,10 +189,12 @@ def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) 
         if _is_remembered(one, now) and (key not in latest or latest[key].until < one.until):
             latest[key] = one
     ordered = [latest[key] for key in sorted(latest)]
+    # Otherwise the rounding would delay the attempt after a first failure, and its VM would go to another zone.
+    second = _as_stored(now)
     return replace(
         memory,
-        unavailable=tuple(one for one in ordered if one.until > now),
-        half_open=tuple(one for one in ordered if one.until <= now),
+        unavailable=tuple(one for one in ordered if one.until > second),
+        half_open=tuple(one for one in ordered if one.until <= second),
     )
 
 

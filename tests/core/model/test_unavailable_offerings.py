@@ -102,6 +102,12 @@ def test_delay_doubles() -> None:
     assert delays == [0, 1, 2, 4, 8, 16, 32, 60, 60]
 
 
+def test_rounding_delays_no_attempt() -> None:
+    """A first failure delays nothing, even if it is seen within the second to which its time is rounded up."""
+    now = NOW + timedelta(milliseconds=300)
+    assert not learn(Memory(), a_failure(failed_at=now), now).unavailable
+
+
 def test_failures_of_one_pass_count_once() -> None:
     """Creations that were requested before the first of them failed are one failure, however often they are seen."""
     memory = learn(Memory(), a_failure(), NOW)
