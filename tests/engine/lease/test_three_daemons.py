@@ -11,7 +11,6 @@ import re
 import signal
 import urllib.error
 import urllib.request
-from collections import Counter
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -55,13 +54,12 @@ def questions(fleet: str) -> list[str]:
 
 @dataclass
 class Service:
-    """The daemons that run. ``outcomes`` counts the comparisons, and the answers that named missing fleets."""
+    """The daemons that run."""
 
     directory: Path
     args: list[str]
     running: ExitStack
     daemons: list[RunningDaemon] = field(default_factory=list)
-    outcomes: Counter[str] = field(default_factory=Counter)
 
     def start(self, name: str) -> None:
         args, log = [*self.args, "--state-dir", name], self.directory / f"{name}.log"
@@ -107,8 +105,9 @@ class Service:
         text = " ".join(_CLOCK.sub("", text).split())
         return UNKNOWN if _NOT_KNOWN.search(text) else text
 
-    def compare(self, fleet: str) -> None:
-        clock = WallClock()
+    def compare(self, fleet: str) -> list[str]:
+        """Check that all daemons agree, and return the questions for which one has named missing fleets instead."""
+        clock, unanswered = WallClock(), []
         for question in questions(fleet):
             end = clock.elapsed + PATIENCE_SECONDS
             while (
@@ -119,7 +118,9 @@ class Service:
             ):
                 assert clock.elapsed < end, (question, answers)
                 clock.wait(0.5)
-            self.outcomes["unknown" if UNKNOWN in answers else "same"] += 1
+            if UNKNOWN in answers:
+                unanswered.append(question)
+        return unanswered
 
     def causes(self, daemon: RunningDaemon) -> list[str]:
         """Return why each of the first VMs was deleted."""
@@ -168,17 +169,15 @@ def test_same_facts_at_three_daemons(tmp_path: Path, azurite: Azurite) -> None:
         service.edit("sku: server", "sku: minimal")
         for fleet, successor in ((FLEETS[0], "d"), (FLEETS[1], "e")):
             wait_for(lambda: any(one["status"] != "Ready" for one in service.fleets()), 120)
-            service.compare(fleet)
+            assert not service.compare(fleet)
             service.kill_holder(fleet)
-            service.compare(fleet)
+            assert service.compare(fleet)
             service.start(successor)
             service.compare(fleet)
         wait_for(lambda: {one["status"] for one in service.fleets()} == {"Ready"}, 900)
-        service.compare(FLEETS[0])
+        assert not service.compare(FLEETS[0])
         for daemon in service.daemons:
             causes = wait_for(lambda one=daemon: service.fleets() and service.causes(one), 60)
             assert len(causes) == len(FLEETS) * MEMBERS
             assert set(causes) <= {"Evenkeel", "ProbablyEvenkeel"}
             assert "outside" not in json.dumps(daemon.get("/api/v1/events"))
-    print(service.outcomes)
-    assert service.outcomes["same"] > service.outcomes["unknown"] > 0
