@@ -98,6 +98,13 @@ def of_adopted(
     return _fields(fleet, pool, member, (*image, *others, *lacking))
 
 
+def shows_image(template: Template, member: Member) -> bool:
+    """Whether Azure shows that a VM has any version of an image that a template names without one."""
+    instance = member.instance
+    differences = _other_image(template, member, instance.image_version or "")
+    return bool(instance.document) and not any(differences)
+
+
 def _other_image(template: Template, member: Member, version: str) -> Iterator[FieldDrift]:
     """A VM that was created from ``latest`` has the version that it got."""
     shown, exact = Template(member.instance.document or {}, ""), member.instance.image_version or ""

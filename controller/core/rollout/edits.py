@@ -195,7 +195,8 @@ def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tup
     if progress.state is State.IDLE:
         # After the tags were lost, the spec may have a template that was never proven.
         most = max(serving, key=lambda one: (serving[one], one == progress.target), default="")
-        return (most, "") if serving[most] > serving[progress.target] else target
+        other = good if most == progress.good else (most, "")
+        return other if serving[most] > serving[progress.target] else target
     has_passed = progress.step >= len(context.fleet.update.steps) and not progress.has_failed
     is_proven = has_passed and serving[progress.target] > serving[progress.good]
     return target if is_proven else good

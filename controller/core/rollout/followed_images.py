@@ -7,8 +7,9 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.lifecycle.drift import shows_image
 from controller.core.model import tag_values
-from controller.core.model.tags import IMAGES
+from controller.core.model.tags import IMAGES, created_from
 from controller.core.rollout import edits, failures, image_history, members, versions, wave_turn
 from controller.core.rollout.image_history import Entry, Result, order
 from controller.core.rollout.progress import IMAGE_VERSION, Progress, State, read_progress
@@ -19,7 +20,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.spec.values import Pool
+    from controller.core.model.observed import Member
+    from controller.spec.values import Pool, Template
 
 MAX_ENTRIES = 6
 """How many versions of an image are recorded with each result."""
@@ -103,14 +105,28 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         return replace(progress, image=progress.good_image)
     if progress.image:
         return progress
-    if not (updated := members.updated(context, pool, progress)):
-        return replace(progress, image=_newest(context, pool))
-    if progress.state is not State.IDLE or context.observed.serials is not None:
+    if context.observed.serials is None:
+        # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
+        present = members.active(context, pool)
+        earlier = _lowest_version(present, good.template) if good else ""
+        progress = replace(
+            progress, image=_lowest_version(present, pool.template), good_image=earlier
+        )
+    if progress.image or members.updated(context, pool, progress):
         return progress
-    # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
-    shown = (member.instance.image_version or "" for member in updated)
+    return replace(progress, image=_newest(context, pool))
+
+
+def _lowest_version(vms: Sequence[Member], template: Template) -> str:
+    """Return the lowest version that VMs have of the image of a template, also if the rest of their template differs."""
+    shown = (
+        member.instance.image_version or ""
+        for member in (vms if versions.is_floating(template) else ())
+        if not member.adopted
+        if created_from(template, member.fingerprint) or shows_image(template, member)
+    )
     valid = (version for version in shown if re.fullmatch(IMAGE_VERSION, version))
-    return replace(progress, image=min(valid, key=order, default=""))
+    return min(valid, key=order, default="")
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:

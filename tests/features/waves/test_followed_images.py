@@ -182,6 +182,18 @@ def test_tags_lost_in_the_rollout() -> None:
     web.until(lambda: web.images == {V1: 3}, 60)
 
 
+def test_tags_lost_during_an_edit() -> None:
+    """If the record is lost before any VM has an edit of the template, new VMs still get no version that is too young."""
+    web, first = _web()
+    web.region.publish_image(V1)
+    web.edit(template=template("latest", userData={"inline": "second"}))
+    web.one_pass()
+    web.write_tags({})
+    web.edit(replicas=3)
+    web.until(lambda: len(web.vms) == 3)
+    assert web.images == {first: 3}
+
+
 def test_pause_holds_a_version() -> None:
     """A version is not rolled out while rollouts are paused, and a note says so."""
     web, _ = _web(minAgeDays=0)
