@@ -314,18 +314,16 @@ def _running(
             found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_late
         )
     if starting := _starting(context, pool, progress):
-        return replace(found, waits=starting[0], until=starting[1])
+        return replace(found, waits=starting.detail, until=starting.until, stuck=starting.stalls)
     if baking := _baking(context, pool, progress):
         return replace(found, waits=baking[0], until=baking[1])
     return _waiting(found, own, draft)
 
 
-def _starting(
-    context: PlanningContext, pool: Pool, progress: Progress
-) -> tuple[str, datetime | None] | None:
+def _starting(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
     for one in members.active(context, pool):
         if classify(one.instance, context.now) is Phase.CREATING:
-            return f"{one.name} is being created", None
+            return Blocked(Prevented.IN_PROGRESS, f"{one.name} is being created")
     for one in members.updated(context, pool, progress):
         if context.health[one.name] is Answer.UNKNOWN and members.is_new(one, progress):
             found = context.availability[one.name]
@@ -335,10 +333,10 @@ def _starting(
                 failures.failing(context, pool, progress).get(one.name) if has_deadline else None
             )
             which = "earlier" if progress.state is State.ROLLED_BACK else "new"
-            return (
-                f"{one.name} has the {which} template, and it is unknown whether it serves",
-                until,
-            )
+            words = f"{one.name} has the {which} template, and it is unknown whether it serves"
+            # A source that says nothing about any VM is reported as the reason itself.
+            stalls = until is None and found.is_overdue(context.now) and not found.is_unheard
+            return Blocked(Prevented.NOT_SERVING, words, until=until, stalls=stalls)
     return None
 
 

@@ -113,6 +113,17 @@ def test_started_vm_gets_the_deadline() -> None:
     web.until(lambda: web.stalled == "AvailabilityUnknown", 10)
 
 
+def test_silent_vm_beside_stopped_one() -> None:
+    """A new VM without health reports stalls its rollout, also if a stopped old VM keeps that from counting as a failure."""
+    web = RunningFleet(replicas=1, update=quick(30))
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.edit(NEW, replicas=2)
+    web.run(8)
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.until(lambda: web.stalled == "RolloutStuck", 30)
+    assert f"{vm(2)} has the new template, and it is unknown whether it serves" in web.said
+
+
 def test_single_passes_see_wide_outage() -> None:
     """Single passes find a fleet stalled also if more VMs are down than the scale set has times for."""
     web = RunningFleet(replicas=MAX_NOT_SERVING + 2, update=quick())
