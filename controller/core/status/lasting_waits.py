@@ -46,11 +46,9 @@ _WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 def goes_on(plan: Plan, now: datetime) -> bool:
     """Whether the VMs of a fleet are changing, or soon will without a person. Then what is in its way may not last.
 
-    A gate or a job does not count: either may take days. A worker that only has to stay idle does.
+    A gate or a job does not count: either may take days.
     """
-    idle_ends = (blocked.until for blocked in plan.obstacles if blocked.reason is Prevented.BUSY)
-    rollout_ends = (rollout.until for rollout in plan.rollouts)
-    ends = {*rollout_ends, *idle_ends, *plan.grace_ends} - _retries(plan)
+    ends = {*(rollout.until for rollout in plan.rollouts), *plan.grace_ends} - _retries(plan)
     ends_soon = any(end and end <= now + PROGRESS_DEADLINE for end in ends)
     # A VM that has just failed gets its turn when it has had time to recover.
     free = (work for work in plan.disruptions if not (work.needs_person or is_forbidden(work)))

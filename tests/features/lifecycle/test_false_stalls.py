@@ -60,10 +60,10 @@ def test_busy_vm_goes_instead_of_held() -> None:
     assert (web.waits, web.stalled) == ({"Busy"}, None)
 
 
-def test_hold_stalls_after_the_other_work(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A hold stalls a scale-in only when the other VMs are gone, also one that still has to stay idle."""
-    monkeypatch.setattr("tests.harness.running_fleet.PASS_SECONDS", 20)
+def test_hold_stalls_after_the_other_work() -> None:
+    """A hold stalls a scale-in only when the other VMs are gone, if these are idle."""
     web = WorkerFleet()
+    web.run(3)
     web.hold(vm(1), vm(2))
     web.edit(replicas=1)
     assert stall_before(web, lambda: web.sent("delete")) is None
