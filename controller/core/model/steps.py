@@ -360,6 +360,7 @@ class Plan:
         records: New values of other tags of the scale set, by name. An empty one removes the tag.
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
         lasting_wait: What all work waits for, if that will not end by itself.
+        surplus_has_failed: Whether the missing approval is no longer needed once the failed creations are deleted.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
         rollouts: How far the rollout of each pool is; empty if the spec wants no rollouts.
@@ -420,6 +421,7 @@ class Plan:
     migration: MigrationProgress | None = None
     companions: CompanionPlan = field(default_factory=CompanionPlan)
     lasting_wait: Blocked | None = None
+    surplus_has_failed: bool = False
 
     @property
     def creates(self) -> tuple[Create, ...]:

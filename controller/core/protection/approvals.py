@@ -5,12 +5,15 @@ The edit is approved, not the victims of one pass, so the answer follows from th
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
+from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import SELF_ENDING
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -59,6 +62,22 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
     """Whether surplus VMs, or those of a fleet that is to be deleted, wait for an approval."""
     needed = needed_approval(context)
     return needed is not None and needed.holds_scale_in and not needed.given
+
+
+def surplus_has_failed(context: PlanningContext, plan: Plan) -> bool:
+    """Whether an approval is asked for only because of failed creations, which are deleted without one."""
+    if not (plan.awaits_approval and 0 < plan.desired < plan.observed) or context.by_phase.outside:
+        return False
+    kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
+    going = Counter(
+        context.pools[vm.name].name
+        for vm in context.by_phase.failed
+        if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
+        if context.counts(vm) and vm.name not in kept and context.pools[vm.name].wanted.desired
+    )
+    # A failure makes up only for the surplus of its own pool.
+    surplus = context.surplus()
+    return surplus <= going and requested_removal(context) <= surplus.total()
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

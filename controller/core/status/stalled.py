@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.availability import Phase
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
 from controller.core.model.events import EventReason
 from controller.core.model.reasons import SELF_ENDING, Prevented
@@ -67,8 +66,6 @@ _BROKEN_VMS = frozenset(
 
 _UNTIL_VMS_CHANGE = _BROKEN_VMS | (_LACK_OF_ROOM - REFUSED)
 
-_NEVER_RAN = frozenset({Phase.FAILED_CREATE, Phase.HUNG})
-
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
 
@@ -97,7 +94,7 @@ def stalled_condition(
 
 def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterator[tuple[str, str]]:
     """Yield each reason with its message. A cause comes before what follows from it."""
-    if plan.approval is not None and plan.awaits_approval and not _surplus_has_failed(plan):
+    if plan.approval is not None and plan.awaits_approval and not plan.surplus_has_failed:
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
     continues = goes_on(plan, now)
     for blocked in () if plan.steps else plan.obstacles:
@@ -124,17 +121,6 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
     if stopped and not (is_changing(plan) and will_change(plan)):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
     yield from _locked_work(plan)
-
-
-def _surplus_has_failed(plan: Plan) -> bool:
-    """Whether a fleet has too many VMs only because of failed creations, which are deleted without an approval."""
-    if plan.approval and plan.approval.removes_pool:
-        return False
-    failed = {name for name, found in plan.not_available.items() if found.phase in _NEVER_RAN}
-    kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
-    # Those that are off do not count as VMs of the fleet.
-    going = failed - kept - set(plan.undeleted_failures)
-    return 0 < plan.desired < plan.observed <= plan.desired + len(going)
 
 
 def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:

@@ -519,3 +519,13 @@ def test_adoption_beside_a_hung_creation(*, is_locked: bool, stalls: str | None)
     web.skip(60)
     web.until(lambda: web.stalled or web.last.converged)
     assert web.stalled == stalls
+
+
+def test_failures_of_another_pool_hide_no_approval() -> None:
+    """A pool whose scale-in needs an approval stalls the fleet in every pass, also while creations in another pool fail."""
+    web = RunningFleet(**pools(a=14, b=1), update={"maxSurge": 12})
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, times=99),))
+    web.edit(**pools(a=2, b=12))
+    for _ in range(10):
+        web.run(1)
+        assert web.stalled == "ApprovalNeeded"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.lifecycle.extensions import has_health_extension
-from controller.core.model.availability import Phase, classify
+from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
@@ -182,8 +182,10 @@ def plan_is_reported(
         if name and reported.condition(name).status is not ConditionStatus.TRUE:
             yield f"{blocked.reason} is blocked, but {name} is not True"
     # Failed creations are deleted without an approval, and I37 finds a fleet that stays as it is.
-    phases = (classify(vm.instance, report.observed.observed_at) for vm in report.observed.owned)
-    failed = sum(phase in {Phase.FAILED_CREATE, Phase.HUNG} for phase in phases)
+    now = report.observed.observed_at
+    # Those that are off are not among the observed VMs.
+    counted = (vm.instance for vm in report.observed.owned if not is_surely_off(vm.instance, now))
+    failed = sum(classify(vm, now) in {Phase.FAILED_CREATE, Phase.HUNG} for vm in counted)
     needs_person = report.awaits_approval and not 0 < plan.observed - plan.desired <= failed
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
