@@ -338,7 +338,7 @@ class FleetLife:
             if not one.owned:
                 self._report(f"{one.name} is deleted without the tags of its fleet")
             # A successor follows its VM into a renamed pool, and is surplus there if that one stays.
-            is_double = any(other.name == one.replaces for other in kept)
+            is_double = any(other.name == one.replaces for other in others)
             if one.pool not in wanted and one.name not in replaced and not is_double:
                 self._report(f"{one.name} of the removed pool {one.pool} is deleted")
             elif one.pool in wanted and len(others) < wanted[one.pool] - early - slack * bool(
