@@ -109,7 +109,7 @@ def start_held_vms(context: PlanningContext, draft: PlanDraft, counted: Sequence
 
     Return whether there are such VMs. The hold keeps their disks, so they cannot be deleted for that room.
     """
-    held = [vm for vm in context.decisions.undeleted_failures if _is_held_by_us(context, vm)]
+    held = [vm for vm in context.decisions.undeleted_failures if is_held_by_us(context, vm)]
     if not held:
         return False
     fitting = scaling.creatable(context, counted, ())
@@ -138,10 +138,11 @@ def _missed(
     ]
 
 
-def _is_held_by_us(context: PlanningContext, member: Member) -> bool:
+def is_held_by_us(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is deallocated, and Evenkeel's hold on it has not ended."""
     until = member.hold.until if member.hold else None
     is_deallocated = member.instance.power_state is PowerState.DEALLOCATED
-    return is_deallocated and has_our_hold(member) and until is not None and until > context.now
+    return is_deallocated and _has_our_hold(member) and until is not None and until > context.now
 
 
 def _may_start(context: PlanningContext, member: Member) -> bool:
@@ -163,7 +164,7 @@ def end_holds(context: PlanningContext, draft: PlanDraft) -> None:
     While there are too many VMs, the holds have to stay: the scale-in must delete the replacements.
     """
     active, ref = context.by_phase.active, context.fleet.ref
-    held = [one for one in active if one.hold and has_our_hold(one)]
+    held = [one for one in active if one.hold and _has_our_hold(one)]
     if not held:
         return
     present = Counter(context.pools[one.name].name for one in active)
@@ -213,10 +214,10 @@ def _may_hold(context: PlanningContext, member: Member) -> bool:
     Otherwise a fleet whose quota has no room for replacements would stay down.
     """
     is_evicted = classify(member.instance, context.now) is Phase.EVICTED
-    return is_evicted and context.blockers.may_delete(member.name) and not has_our_hold(member)
+    return is_evicted and context.blockers.may_delete(member.name) and not _has_our_hold(member)
 
 
-def has_our_hold(member: Member) -> bool:
+def _has_our_hold(member: Member) -> bool:
     """Whether Evenkeel has put a VM on hold, because all VMs were deallocated at once."""
     return member.hold is not None and member.hold.owner == _HOLDER
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.gate.gate import Gate
 from controller.core.gate.ledger import ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.lifecycle.failed_instances import has_our_hold
+from controller.core.lifecycle.failed_instances import is_held_by_us
 from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
@@ -76,7 +76,7 @@ def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
     kept = {one.name: one for one in context.decisions.undeleted_failures}
     # Evenkeel's own hold ends after a day, but it is there so that a person decides.
     draft.blocked = [
-        replace(one, optional=False, stalls=has_our_hold(kept[one.instance]))
+        replace(one, optional=False, stalls=is_held_by_us(context, kept[one.instance]))
         if one.instance in kept
         else one
         for one in draft.blocked
