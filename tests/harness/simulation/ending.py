@@ -59,25 +59,24 @@ class Ending:
             return 0.0
         return self._world.now - max(self._world.checker.last_creation, *self.changed_at.values())
 
-    async def converge(self) -> float | None:
-        """End the faults, and wait until all fleets match their specs. Return the seconds; None after a violation.
+    async def converge(self) -> None:
+        """End the faults, and wait until all fleets match their specs.
 
         People act only when every fleet has stopped, so each obstacle has to be reported first.
         """
-        world, healed_at = self._world, self._world.now
+        world = self._world
         world.heal()
         for visit in range(_VISITS + 1):
             obstacles = await self._wait_for_rest()
             if obstacles is None:
-                return None
+                return
             if not (any(obstacles.values()) or world.people.have_work):
                 world.reverted.clear()
-                return world.now - healed_at
+                return
             if visit < _VISITS:
                 world.record.line(world.now, "people", "remove", obstacles)
                 world.people.remove_obstacles(obstacles, again=visit > 0)
         world.report("I20", f"people have removed all obstacles, and it stops again: {obstacles}")
-        return None
 
     def _limit_seconds(self) -> float:
         """Time limit for all work: the sum of the longest waits and half of it again, and time to replace each VM."""
@@ -127,14 +126,14 @@ class Ending:
         state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        return outcomes.situation(world, with_latest_image(fleet, self._due_version(now)), now)
+        return outcomes.situation(world, with_latest_image(fleet, self._due_version(ref, now)), now)
 
-    def _due_version(self, now: Moment) -> str:
+    def _due_version(self, ref: ScaleSetRef, now: Moment) -> str:
         """Return the latest version of a followed image, unless a pause keeps it waiting, or it was rolled back with good reason."""
         events = self._world.events
         latest = events.latest_image
         has_failed = f":{latest}!" in joined(now.set_tags, tags.IMAGES)
-        is_given_up = has_failed and (latest in events.bad or Event.UNDO in events.happened)
+        is_given_up = has_failed and latest in {*events.bad, *events.undone.get(ref.name, ())}
         ended = (one for one in now.progress.values() if one.state in {State.IDLE, State.DONE})
         held = (one.image for one in ended if is_given_up or one.pause is Pause.ASKED)
         return next(held, "") or latest

@@ -15,7 +15,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
 from controller.core.model.spot_notices import NoticeType
 from controller.core.plan import observe_context
-from controller.core.rollout import control, versions
+from controller.core.rollout import advance, control, versions
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.errors import ProviderError
@@ -57,7 +57,7 @@ class Events:
     """Performs the events. ``bad`` has the outcome of each image version and user data that does not work.
 
     ``overrides`` are all that people have set, by the names of fleet and pool. ``latest_image`` is the version that
-    was published last.
+    was published last. ``undone`` has the versions of the image whose rollouts people have undone, by the name of the fleet.
     """
 
     def __init__(self, world: World) -> None:
@@ -69,6 +69,7 @@ class Events:
         self._before: dict[str, tuple[Version, ...]] = {}
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
+        self.undone: dict[str, set[str]] = {}
         self.overrides: dict[tuple[str, str], list[AskedCount]] = {}
         never, command = TemplateOutcome.NEVER_HEALTHY, self._rollout_command
         self._actions: dict[Event, Callable[[ScaleSetRef], object]] = {
@@ -390,6 +391,9 @@ class Events:
         if control.refusal(context, command):
             return False
         self._write(ref, tags.ROLLOUT, control.after_command(context, command))
+        if command is control.Command.UNDO:
+            rollouts = advance.advance(context).values()
+            self.undone.setdefault(ref.name, set()).update(found.image for found in rollouts)
         return True
 
     # ---- after the faults

@@ -114,7 +114,6 @@ class Result:
     options: Options
     record: Record
     virtual_seconds: float
-    converged_after: float | None = None
 
     @property
     def ok(self) -> bool:
@@ -399,14 +398,15 @@ class World:
             await self.inject_faults(script)
             if self.options.revert_specs:
                 self.restore_previous_specs()
-            after = None if self.record.violations else await self.ending.converge()
+            if not self.record.violations:
+                await self.ending.converge()
             if not self.record.violations:
                 await self.ending.check_orphans_are_marked()
             await self.controllers.stop()
             workload.cancel()
             if not self.record.violations:
                 await self.ending.check_calm()
-        return Result(self.options, self.record, self.now, after)
+        return Result(self.options, self.record, self.now)
 
     async def _wait_for_first_vms(self) -> None:
         """Wait until the fleets have their VMs. Events should meet a migration before it has ended."""

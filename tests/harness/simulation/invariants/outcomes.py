@@ -160,6 +160,11 @@ class Situation:
         return is_wiped or not all(spec.update.is_given for spec in specs)
 
     @property
+    def was_undone(self) -> bool:
+        """Whether a person has undone a rollout of this fleet."""
+        return self.fleet.ref.name in self.world.events.undone
+
+    @property
     def had_failures(self) -> bool:
         """Whether VMs have failed or were refused, which may have been the fault of their template."""
         seen, checker = self.world.record.sometimes, self.world.checker
@@ -378,7 +383,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "TemplateUnknown": lambda it: it.world.may_lack_templates,
     "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
     "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
-    "RolledBack": lambda it: it.had_failures or Event.UNDO in it.world.events.happened,
+    "RolledBack": lambda it: it.had_failures or it.was_undone,
     "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
     "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
     "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
@@ -461,7 +466,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
             return "Locked"
         if Event.PAUSE in happened and any(found.pause is Pause.ASKED for found in rollouts):
             return "Paused"
-        if Event.UNDO in happened and any(found.is_undone for found in rollouts):
+        if it.was_undone and any(found.is_undone for found in rollouts):
             return "Undone"
         if left and unfinished <= left and not _work_on_others(report.plan, left):
             return "StoppedByPerson"
