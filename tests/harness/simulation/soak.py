@@ -105,7 +105,9 @@ class SoakWorld(World):
         if drawn.revert_specs:
             self.restore_previous_specs()
         for edit in range(_EDITS_A_DAY + 1):
-            if self.record.violations or await self.ending.converge() is None:
+            if not self.record.violations:
+                await self.ending.converge()
+            if self.record.violations:
                 return
             if edit < _EDITS_A_DAY:
                 await self.until(lambda: False, 3600 * _HOURS_BETWEEN_EDITS)
