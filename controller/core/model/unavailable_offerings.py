@@ -121,7 +121,8 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
 
     Several creations that were requested before the first of them failed count as one failure.
     """
-    failed_at = _as_stored(failed.failed_at)
+    # Rounded up to what ``evenkeel-scarcity`` stores, so that no failure counts twice.
+    failed_at = datetime.fromtimestamp(ceil(failed.failed_at.timestamp()), UTC)
     new = _scope(replace(failed, failed_at=failed_at))
     known = next(
         (one for one in (*memory.unavailable, *memory.half_open) if _key(one) == _key(new)), None
@@ -132,11 +133,6 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
         failures = known.failures + 1
         new = replace(new, failures=failures, until=failed_at + delay(failures))
     return remember(memory, (new,), now)
-
-
-def _as_stored(time: datetime) -> datetime:
-    """Return a time as ``evenkeel-scarcity`` stores it. It is rounded up, so that no failure counts twice."""
-    return datetime.fromtimestamp(ceil(time.timestamp()), UTC)
 
 
 def _scope(failed: FailedCreation) -> UnavailableOffering:
@@ -189,12 +185,10 @@ def remember(memory: Memory, new: Iterable[UnavailableOffering], now: datetime) 
         if _is_remembered(one, now) and (key not in latest or latest[key].until < one.until):
             latest[key] = one
     ordered = [latest[key] for key in sorted(latest)]
-    # Otherwise the rounding would delay the attempt after a first failure, and its VM would go to another zone.
-    second = _as_stored(now)
     return replace(
         memory,
-        unavailable=tuple(one for one in ordered if one.until > second),
-        half_open=tuple(one for one in ordered if one.until <= second),
+        unavailable=tuple(one for one in ordered if one.until > now),
+        half_open=tuple(one for one in ordered if one.until <= now),
     )
 
 
@@ -255,7 +249,8 @@ def _failed_creation(member: Member, now: datetime) -> FailedCreation | None:
     elif phase is Phase.FAILED_CREATE:
         code = "ProvisioningFailed"
     elif phase is Phase.HUNG and created:
-        code, failed_at = "ProvisioningTimedOut", created + CREATION_TIMEOUT
+        # Rounded up, the time could be ahead of the pass that sees the timeout, and its successor would go to another zone.
+        code, failed_at = "ProvisioningTimedOut", created.replace(microsecond=0) + CREATION_TIMEOUT
     elif phase is Phase.EVICTED and created and now - created <= EARLY_EVICTION:
         code, failed_at = EVICTED, now
     if not code:

@@ -102,12 +102,6 @@ def test_delay_doubles() -> None:
     assert delays == [0, 1, 2, 4, 8, 16, 32, 60, 60]
 
 
-def test_rounding_delays_no_attempt() -> None:
-    """A first failure delays nothing, even if it is seen within the second to which its time is rounded up."""
-    now = NOW + timedelta(milliseconds=300)
-    assert not learn(Memory(), a_failure(failed_at=now), now).unavailable
-
-
 def test_failures_of_one_pass_count_once() -> None:
     """Creations that were requested before the first of them failed are one failure, however often they are seen."""
     memory = learn(Memory(), a_failure(), NOW)
@@ -293,6 +287,18 @@ def test_failed_creations_are_remembered(member: Member, code: str | None) -> No
     """Each VM whose creation failed counts, whatever its error, and so does a Spot VM evicted in its first hour."""
     found = learn_from_failures(Memory(), observed([member]), NOW).half_open
     assert [one.code for one in found] == ([code] if code else [])
+
+
+def test_first_timeout_delays_nothing() -> None:
+    """The successor of a hanging creation may try the same zone, also within the second in which the timeout has ended."""
+    now = NOW + timedelta(milliseconds=300)
+    hanging = a_member(
+        provisioning_state=CREATING,
+        power_state=PowerState.UNKNOWN,
+        created_at=now - 30 * MINUTE - timedelta(milliseconds=100),
+    )
+    learned = learn_from_failures(Memory(), observed([hanging]), now)
+    assert (len(learned.half_open), learned.unavailable) == (1, ())
 
 
 def test_refusal_among_other_vms_is_found() -> None:
