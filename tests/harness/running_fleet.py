@@ -190,6 +190,7 @@ class RunningFleet:
         self.services = Services(self.hooks, MemoryTemplateStore())
         self.memory: Memory | None = None
         self.missing = 0
+        self.pass_seconds = PASS_SECONDS
         self.requests: list[Request] = []
         self.passes: list[Pass] = []
         self.metadata: dict[str, Any] = {"name": "web"}
@@ -308,13 +309,13 @@ class RunningFleet:
         del self.passes[:-1]
 
     async def _until(self, is_reached: Callable[[], object], minutes: float) -> bool:
-        end, pause = self.minute + minutes, PASS_SECONDS
+        end, pause = self.minute + minutes, float(self.pass_seconds)
         while self.minute < end:
             self.region.clock.advance(min(pause, 60 * (end - self.minute)))
             report = await self._pass()
             if is_reached():
                 return True
-            pause = _pause_after(report)
+            pause = _pause_after(report, self.pass_seconds)
         return False
 
     async def _pass(self) -> PassReport:
@@ -473,8 +474,8 @@ class RunningFleet:
         return "\n".join((*lines, f"{self.minute:.1f} {self.tags.get(tags.LEAVING, '')}", *notes))
 
 
-def _pause_after(report: PassReport) -> float:
+def _pause_after(report: PassReport, shortest: float) -> float:
     if report.plan is None or report.outcomes or report.in_flight:
-        return PASS_SECONDS
+        return shortest
     ends = ((one - report.ended_at).total_seconds() for one in report.plan.continues_at)
-    return max(PASS_SECONDS, min((IDLE_SECONDS, *(one for one in ends if one > 0))))
+    return max(shortest, min((IDLE_SECONDS, *(one for one in ends if one > 0))))

@@ -14,7 +14,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from providers.base import PowerOperation
 from providers.simulated.world.companions import FailedProbe
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, PASS_SECONDS, RunningFleet, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.thorough import one_in
 
@@ -33,7 +33,9 @@ KINDS: dict[str, dict[str, Any]] = {
 class Abandoned:
     """Three VMs in a rollout whose ``count`` new VMs are healthy and fail the probe."""
 
-    def __init__(self, kind: str, count: int, **spec: Any) -> None:
+    def __init__(
+        self, kind: str, count: int, pass_seconds: int = PASS_SECONDS, **spec: Any
+    ) -> None:
         has_slots = "identity" in KINDS[kind]
         self.kind, self.make = kind, with_disks if has_slots else template
         self.web = web = (SlotFleet if has_slots else RunningFleet)(
@@ -42,6 +44,7 @@ class Abandoned:
             **KINDS[kind],
             **spec,
         )
+        web.pass_seconds = pass_seconds
         web.edit(template=self.make(NEW))
         web.until(lambda: web.images[NEW] == count)
         web.scenario(failed_probes=(FailedProbe(image=NEW),))
@@ -77,10 +80,9 @@ def test_second_edit_keeps_reachable_vms(kind: str, count: int) -> None:
     fleet.finish(THIRD)
 
 
-def test_unused_successor_counts_as_surge(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unused_successor_counts_as_surge() -> None:
     """No voter is moved for the quorum while the successor of a VM that has just lost its turn has the surge."""
-    monkeypatch.setattr("tests.harness.running_fleet.PASS_SECONDS", 20)
-    fleet = Abandoned("quorum", 2)
+    fleet = Abandoned("quorum", 2, pass_seconds=20)
     fleet.web.edit(template=fleet.make(THIRD))
     fleet.finish(THIRD)
 
