@@ -35,7 +35,7 @@ from tests.harness.thorough import THOROUGH
 pytestmark = pytest.mark.slow
 
 WORLDS = {"fleet": fleets(), "seen": observations(), "memory": MEMORIES}
-FEW = settings(max_examples=60, deadline=None, derandomize=True)
+FEW = settings(max_examples=60 if THOROUGH else 20, deadline=None, derandomize=True)
 PASSES = 12
 ADOPTED_AND_EVICTED = replace(
     a_member(1, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED, tags={}),
@@ -129,7 +129,7 @@ def test_spread_is_optimal(fleet: Fleet, seen: Observed) -> None:
 
 
 @pytest.mark.slow
-@settings(FEW, max_examples=400 if THOROUGH else 150)
+@settings(FEW, max_examples=400 if THOROUGH else 50)
 @given(**WORLDS)
 def test_many_plans_are_safe(fleet: Fleet, seen: Observed, memory: Memory) -> None:
     """Planner and guard agree for many more random fleets."""

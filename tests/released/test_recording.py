@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.harness.thorough import THOROUGH
 from tests.released.record.__main__ import record_files
 from tests.released.releases import FOLDERS, copied
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+__test__ = THOROUGH
 
 
 @pytest.mark.slow
