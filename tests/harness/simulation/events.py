@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.spec.values import Pool
     from providers.base import ScaleSetRef
     from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.spec_text import Version
@@ -373,11 +374,7 @@ class Events:
         is_refused = not cancels and any(check(context, pool, wanted) for check in objections)
         if is_refused or (cancels and not overrides.override_of(context, pool)):
             return False
-        written = overrides.with_override(context, pool, None if cancels else wanted)
-        self._write(ref, tags.REPLICAS, written[tags.REPLICAS])
-        asked = self.overrides.setdefault((ref.name, first_name(pool.name)), [])
-        for earlier in asked:
-            earlier.until = min(earlier.until, world.now)
+        asked = self._replace_override(context, pool, None if cancels else wanted)
         if not cancels:
             count = replicas + -(-replicas // 2) * bool(pool.spare)
             record = manager.parse(world.checker.tags_of(ref).get(tags.MANAGER))
@@ -385,6 +382,18 @@ class Events:
             known = pool.replicas if is_in_use else None
             asked.append(AskedCount(count, wanted.is_minimum, world.now, until, known))
         return True
+
+    def _replace_override(
+        self, context: PlanningContext, pool: Pool, wanted: Override | None
+    ) -> list[AskedCount]:
+        """Write an override or its end, and return the earlier ones of the pool, which end now."""
+        ref = context.fleet.ref
+        written = overrides.with_override(context, pool, wanted)
+        self._write(ref, tags.REPLICAS, written[tags.REPLICAS])
+        asked = self.overrides.setdefault((ref.name, first_name(pool.name)), [])
+        for earlier in asked:
+            earlier.until = min(earlier.until, self._world.now)
+        return asked
 
     def _rollout_command(self, command: control.Command, ref: ScaleSetRef) -> bool:
         context = self._context(ref)
@@ -415,6 +424,12 @@ class Events:
             self._write(ref, tags.LEAVING, disruption_records.format_records(filter(None, left)))
         if any(one.pause == "p" for one in checker.progress_of(ref).values()):
             self._rollout_command(control.Command.RESUME, ref)
+
+    def cancel_overrides(self, ref: ScaleSetRef) -> None:
+        """End the overrides of all pools."""
+        for pool in self._context(ref).fleet.pools if self.overrides else ():
+            if overrides.override_of(context := self._context(ref), pool):
+                self._replace_override(context, pool, None)
 
     def correct_template(self, ref: ScaleSetRef) -> None:
         """Give all pools a new template that works."""

@@ -163,12 +163,13 @@ class People:
         return {name for name, wait in waits if wait and wait.reason in reasons}
 
     def _make_room(self, ref: ScaleSetRef) -> None:
-        """Remove the limits of a spec, and give each pool so many VMs that it can do without one."""
+        """Remove the limits and overrides of a fleet, and give each pool so many VMs that it can do without one."""
         desired = self._world.desired[ref.name]
         counts = tuple(max(count, _ENOUGH_FOR_A_POOL) for count in desired.numbers.values())
         traits = desired.traits.without(_LIMITS)
         replicas = traits.number(sum(counts))
         self._world.record.hit("spec got more room")
+        self._world.events.cancel_overrides(ref)
         self._world.actors.commit_spec(
             replace(desired, replicas=replicas, shares=counts, traits=traits)
         )
