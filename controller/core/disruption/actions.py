@@ -13,7 +13,7 @@ from controller.core.gate.steps import add_operation
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
 from controller.core.model import tag_values
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.steps import Operate, Tag
 from controller.core.model.tags import TEMPLATE
 from controller.core.rollout import advance, in_place, members
@@ -89,20 +89,16 @@ def after_request(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) 
 
 def waits_after(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> Blocked:
     """Return what a VM waits for after its request."""
-    if one.obstacle:
+    # An outage stops only the next request. The last one may still end it.
+    if one.obstacle and one.obstacle.reason not in OUTAGES:
         return one.obstacle
     started = record.acted_at or context.now
     if record.is_in_progress(one.member.instance, context.now):
         until = None if is_busy(one.member.instance) else started + SETTLE_TIME
-        return Blocked(
-            Prevented.IN_PROGRESS,
-            "Azure may not have finished yet",
-            until=until,
-        )
+        return Blocked(Prevented.IN_PROGRESS, "Azure may not have finished yet", until=until)
+    unhealthy = Blocked(Prevented.IN_PROGRESS, "it must serve again")
     until = started + progress_deadline(context.fleet)
-    return Blocked(
-        Prevented.IN_PROGRESS, "it must serve again", until=until if until > context.now else None
-    )
+    return replace(unhealthy, until=until) if until > context.now else one.obstacle or unhealthy
 
 
 def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import OUTAGES, Reason
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -65,8 +65,11 @@ class Disruption:
     @property
     def is_in_flight(self) -> bool:
         """Whether the VM waits for a drain or for Azure, and no person has to act."""
-        is_waiting = self.waits is not None and not self.needs_person
-        return is_waiting and self.stage in {Stage.DRAINING, Stage.IN_PROGRESS, Stage.RESTORING}
+        if self.waits is None or self.needs_person:
+            return False
+        if self.stage is Stage.IN_PROGRESS:
+            return self.waits.reason not in OUTAGES
+        return self.stage in {Stage.DRAINING, Stage.RESTORING}
 
 
 @dataclass(frozen=True, slots=True)

@@ -252,6 +252,9 @@ class Prevented(StrEnum):
 SELF_ENDING = frozenset({Prevented.OPEN_SERIAL, Prevented.BUSY})
 """Obstacles that end without a person and without other work on the fleet."""
 
+OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
+"""Obstacles that last while many VMs of the fleet, or of a zone, do not serve."""
+
 
 @dataclass(frozen=True, slots=True)
 class Blocked:

@@ -11,7 +11,7 @@ from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.events import EventReason
 from controller.core.model.phrases import counted, time_of_day
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.model.suggestions import suggest
 from controller.core.protection import suspension
@@ -54,7 +54,6 @@ TAGS_LOST = (
     "rollouts and requests that were not complete are forgotten"
 )
 
-OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 _ORDINARY = frozenset({Prevented.BUDGET, Prevented.ROLLOUT_STEP})
 """What the later VMs of every rollout wait for."""
 

@@ -15,13 +15,13 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
-from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
-from controller.core.rollout.rollout_notes import OUTAGES, WAITING
+from controller.core.rollout.rollout_notes import WAITING
 from controller.core.status.spec_match import REFUSED, is_moving, will_change
 from controller.spec.values import Action
 

@@ -7,6 +7,7 @@ import pytest
 from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.hooks import HookResult
 from providers.base import Health, LockLevel, PowerOperation
+from providers.simulated.world.scenario import HealthFault
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
@@ -122,6 +123,15 @@ def test_silent_vm_beside_stopped_one() -> None:
     set_health(web, vm(2), Health.UNKNOWN)
     web.until(lambda: web.stalled == "RolloutStuck", 30)
     assert f"{vm(2)} has the new template, and it is unknown whether it serves" in web.said
+
+
+def test_outage_after_a_repair_attempt() -> None:
+    """A restart that has not helped is no longer in progress, so an outage that forbids the next attempt stalls the fleet."""
+    web = RunningFleet(repair={"actions": ["Restart", "Replace"], "graceMinutes": 5})
+    web.scenario(unhealthy=(HealthFault(vm(1)),))
+    web.until(lambda: web.sent("restart"))
+    web.scenario(unhealthy=(HealthFault(vm(1)), HealthFault(vm(2))))
+    web.until(lambda: web.stalled == "Meltdown", 60)
 
 
 def test_single_passes_see_wide_outage() -> None:
