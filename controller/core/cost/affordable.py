@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance, places_of
+from controller.core.cost.terms import new_vm
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
@@ -79,8 +80,13 @@ class _Growth:
     undecided: dict[str, DeletionBlocker] = field(default_factory=dict)
 
     def keep(self, pool: Pool, doubles: Sequence[Member]) -> None:
-        """Allow VMs that exist beside another one, before any new VM."""
-        for member in doubles:
+        """Allow VMs that exist beside another one, before any new VM.
+
+        A scale-in may keep any of them. So the most expensive come first, and a cheaper one adds no place after a refusal.
+        """
+        terms = self.allowed.terms
+        kinds = {vm.name: new_vm(pool, vm.instance.size, vm.instance.priority) for vm in doubles}
+        for member in sorted(doubles, key=lambda vm: terms.by_price(kinds[vm.name]), reverse=True):
             size, priority = member.instance.size, member.instance.priority
             # If it was allowed, it stays also with a size that a person has given it.
             has_place = self.allowed.vacancies(pool)[priority] > 0
@@ -89,12 +95,13 @@ class _Growth:
             refusal = None if has_place else self.allowed.refusal(pool, size, priority)
             after = self.allowed.after(pool, size, priority)
             if refusal is None:
-                self.allowed = after
+                if has_place or pool.name not in self.refusals:
+                    self.allowed = after
                 continue
             self.refusals[pool.name] = refusal
             is_given_up = member.instance.zone in self.context.fleet.placement.excluded
-            if not (is_given_up or after.terms.surely_exceeds(after.allowed)):
-                words = f"kept, because {after.terms.excess(after.allowed)}"
+            if not (is_given_up or terms.surely_exceeds(after.allowed)):
+                words = f"kept, because {terms.excess(after.allowed)}"
                 self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
 
     def grow(self, pool: Pool) -> None:

@@ -376,3 +376,15 @@ def test_successor_takes_no_place() -> None:
     web.ask(vm(2))
     web.run(20)
     assert (web.serving, web.stalled) == ({vm(1), vm(3)}, "CostLimit")
+
+
+def test_cheap_successor_opens_no_place() -> None:
+    """After an undo, a Spot successor that would fit gives its place to no Regular one that does not."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": 1, "regularPercentageAboveBase": 50}
+    web = PricedFleet(2, replicas=2, spot=spot, update=quick(maxSurge=2, steps=[]))
+    web.missing = 1
+    web.edit(NEW, replicas=3)
+    web.until(lambda: web.images[NEW] == 2)
+    web.command("undo")
+    web.run(30)
+    assert web.serving == {vm(1), vm(2)}
