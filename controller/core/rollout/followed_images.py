@@ -109,9 +109,10 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
         present = members.active(context, pool)
         earlier = _lowest_version(present, good.template) if good else ""
-        progress = replace(
-            progress, image=_lowest_version(present, pool.template), good_image=earlier
-        )
+        image = _lowest_version(present, pool.template)
+        # A pool without such VMs has had the same versions as the others.
+        image = image or _lowest_version(context.by_phase.active, pool.template)
+        progress = replace(progress, image=image, good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
         return progress
     return replace(progress, image=_newest(context, pool))

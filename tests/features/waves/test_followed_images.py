@@ -12,7 +12,7 @@ from controller.core.model.waves import Policy, Wave
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import RunningFleet, quick, template
+from tests.harness.running_fleet import RunningFleet, pools, quick, template
 
 pytestmark = pytest.mark.slow
 
@@ -192,6 +192,18 @@ def test_tags_lost_during_an_edit() -> None:
     web.edit(replicas=3)
     web.until(lambda: len(web.vms) == 3)
     assert web.images == {first: 3}
+
+
+def test_empty_pool_after_lost_tags() -> None:
+    """If the record is lost, a pool without VMs gets the version that the other pools have, and not one that is too young."""
+    web = RunningFleet(**pools("latest", a=1, b=0), update=_following())
+    (first,) = web.images
+    web.region.publish_image(V1)
+    web.write_tags({})
+    web.new_process()
+    web.edit(**pools("latest", a=1, b=1))
+    web.converge()
+    assert web.images == {first: 2}
 
 
 def test_pause_holds_a_version() -> None:
