@@ -213,7 +213,8 @@ class DisruptionChecker(InvariantChecker):
         """Later waves begin with an image that the first is not about to try, and are not stopped again. An invalid spec holds them."""
         world = self.world
         specs = world.repository.specs_of(world.repository.now)
-        fleets = [with_latest_image(fleet, world.events.latest_image) for fleet in specs.fleets]
+        latest = world.events.latest_image
+        fleets = [with_latest_image(fleet, lambda _: latest) for fleet in specs.fleets]
         first = [fleet for fleet in fleets if fleet.ref.name == world.refs[0].name]
         if first or not specs.broken:
             wanted = {image_in(pool.template.document) for fleet in fleets for pool in fleet.pools}

@@ -21,6 +21,7 @@ from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
+    from controller.spec.values import Pool
     from providers.base import ScaleSetRef
     from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.world import World
@@ -126,17 +127,19 @@ class Ending:
         state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
-        return outcomes.situation(world, with_latest_image(fleet, self._due_version(ref, now)), now)
+        fleet = with_latest_image(fleet, lambda pool: self._due_version(ref, now, pool))
+        return outcomes.situation(world, fleet, now)
 
-    def _due_version(self, ref: ScaleSetRef, now: Moment) -> str:
+    def _due_version(self, ref: ScaleSetRef, now: Moment, pool: Pool) -> str:
         """Return the latest version of a followed image, unless a pause keeps it waiting, or it was rolled back with good reason."""
         events = self._world.events
         latest = events.latest_image
         has_failed = f":{latest}!" in joined(now.set_tags, tags.IMAGES)
         is_given_up = has_failed and latest in {*events.bad, *events.undone.get(ref.name, ())}
-        ended = (one for one in now.progress.values() if one.state in {State.IDLE, State.DONE})
-        held = (one.image for one in ended if is_given_up or one.pause is Pause.ASKED)
-        return next(held, "") or latest
+        own = now.rollout(pool)
+        if own is None or own.state not in {State.IDLE, State.DONE}:
+            return latest
+        return own.image if own.image and (is_given_up or own.pause is Pause.ASKED) else latest
 
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or sleeps until a known time."""

@@ -18,7 +18,7 @@ from providers.simulated.world.lifecycle import WITHOUT_HOST, Phase
 from tests.harness.simulation.spec_text import RENAMED, SCARCE_SIZE, Version
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.disruption.disruption_records import DisruptionRecord
@@ -182,11 +182,11 @@ def image_in(document: Document) -> tuple[str, str]:
     return str(image.get("offer")), str(image.get("version"))
 
 
-def with_latest_image(fleet: Fleet, version: str) -> Fleet:
-    """Return the spec with a version in place of ``latest``, if it follows its images."""
+def with_latest_image(fleet: Fleet, version_for: Callable[[Pool], str]) -> Fleet:
+    """Return the spec with a version in place of ``latest`` in each pool, if it follows its images."""
 
     def pinned(pool: Pool) -> Pool:
-        storage = {"imageReference": image_of(pool.template, version)}
+        storage = {"imageReference": image_of(pool.template, version_for(pool))}
         document = {**pool.template.document, "storageProfile": storage}
         return replace(pool, template=replace(pool.template, document=document))
 

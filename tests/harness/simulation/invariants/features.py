@@ -16,6 +16,7 @@ from providers.simulated.world import attachments
 from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
     SPOT_PRICE,
+    first_name,
     image_in,
     image_on,
     least_cost,
@@ -191,12 +192,15 @@ def waves_keep_their_order(
     earlier = world.spec_of(world.refs[0])
     if earlier is None or truth.wiped:
         return
-    earlier = with_latest_image(earlier, world.events.latest_image)
+    earlier = with_latest_image(earlier, lambda _: world.events.latest_image)
     is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)
     in_use = {image_on(vm) for vm in moments[0].vms.values()}
-    # The first template of a fleet is no edit, and waits for nothing.
-    specs = world.specs_of(change.ref)
-    is_edit = any(version_in(pool).image != image[1] for spec in specs for pool in spec.pools)
+    # The first template of a pool is no edit, and waits for nothing. Only VMs show that a pool was renamed.
+    name = request.tags.get(tags.POOL, "")
+    with_vms = {first_name(vm.tags.get(tags.POOL, "")) for vm in moments[0].vms.values()}
+    names = {name, first_name(name)} if first_name(name) in with_vms else {name}
+    pools = (pool for spec in world.specs_of(change.ref) for pool in spec.pools)
+    is_edit = any(version_in(pool).image != image[1] for pool in pools if pool.name in names)
     is_new = is_edit and in_use and image not in in_use
     if is_waiting and is_new and image not in truth.images_that_worked | truth.images_not_tried:
         yield f"{request.name} gets image {':'.join(image)}, which has not worked in the first wave"
