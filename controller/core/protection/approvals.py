@@ -28,7 +28,12 @@ from controller.core.protection.limits import (
     APPROVAL_SHARE_PERCENT,
     is_large_deletion,
 )
-from controller.core.protection.requested_removal import awaited, old_vms, requested_removal
+from controller.core.protection.requested_removal import (
+    awaited,
+    old_vms,
+    requested_removal,
+    unused_successors,
+)
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -45,6 +50,8 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     """Return the approval that the VMs which the spec removes need, given or not; None if they need none."""
     fleet, now = context.fleet, context.now
     removed, used = requested_removal(context), read_used(context)
+    # Only what an edit removes is a part of the deletions in other fleets.
+    by_edit = max(0, removed - unused_successors(context))
     return approval(
         fleet,
         removed,
@@ -54,7 +61,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=0 if fleet.absent else len(context.by_phase.outside),
-        in_large_removal=large_removal.must_wait(fleet, context.observed, removed, used, now),
+        in_large_removal=large_removal.must_wait(fleet, context.observed, by_edit, used, now),
     )
 
 

@@ -44,6 +44,15 @@ def requested_removal(context: PlanningContext) -> int:
     return max((existing + awaited(context) - left).total(), with_old_vms)
 
 
+def unused_successors(context: PlanningContext) -> int:
+    """Count the surplus VMs that were created for others which are no longer marked. No edit has made them surplus."""
+    surplus = context.surplus()
+    active = context.by_phase.active if surplus else ()
+    replaced = {vm.instance.tags.get(REPLACES) for vm in active} - context.disruption_records.keys()
+    kept = Counter(context.pools[vm.name].name for vm in active if vm.name in replaced)
+    return (kept & surplus).total()
+
+
 @once_per_context
 def awaited(context: PlanningContext) -> Counter[str]:
     """Count the VMs that shrinking pools are still to get, and that the edit removes again.

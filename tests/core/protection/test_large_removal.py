@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.model.observed import Memory, Removal
-from controller.core.model.tags import LEAVING, SCALED_IN
+from controller.core.model.tags import LEAVING, REPLACES, SCALED_IN
 from controller.core.plan import plan
 from controller.core.protection.large_removal import removal_of
 from controller.spec.values import DeletionPolicy
@@ -34,6 +34,14 @@ def test_replaced_vms_are_not_removed() -> None:
     assert removal_of(a_fleet(1), replacing, GROUPS, NOW).removed == 1
     made = plan(a_fleet(2), replacing, Memory(), NOW)
     assert (len(made.victims), made.requested_deletions, made.scaled_in) == (1, 0, "")
+
+
+@pytest.mark.parametrize(("replicas", "waits"), [(2, False), (1, True)])
+def test_unused_successor_is_no_removal(replicas: int, *, waits: bool) -> None:
+    """While another fleet loses many VMs, the successor of a VM that stays goes without an approval, but no VM of an edit."""
+    members = [a_member(1), a_member(2), a_member(3, tags={REPLACES: "web-000001"})]
+    seen = replace(observed(members), others=(Removal(GROUPS, 16, 15),))
+    assert plan(a_fleet(replicas), seen, Memory(), NOW).awaits_approval is waits
 
 
 def test_removed_pool_holds_no_other_fleet() -> None:
