@@ -61,11 +61,10 @@ def _unwanted(warm_draft: WarmPoolDraft) -> dict[str, str]:
     context = warm_draft.context
     found = {one.name: _objection(warm_draft, one) for one in warm_draft.members.values()}
     for pool in context.fleet.pools:
-        # A kept VM whose start has failed is tried again, but no VM that works is given up for it.
-        working = (one for one in warm_draft.of_pool(pool) if not fitness.has_failed(one))
-        good = [one for one in working if not found[one.name]]
+        good = [one for one in warm_draft.of_pool(pool) if not found[one.name]]
         good.sort(key=lambda one: (not is_deallocated(one), context.blockers.may_delete(one.name)))
-        good.sort(key=lambda one: not warm_draft.entry(one).is_kept)
+        # A kept VM whose start has failed is tried again, but no VM that works is given up for it.
+        good.sort(key=lambda one: (fitness.has_failed(one), not warm_draft.entry(one).is_kept))
         found |= {one.name: _SURPLUS for one in good[fitness.wanted(pool) :]}
     kept = {one.name for one in warm_draft.members.values() if _keeps_disks(warm_draft, one)}
     unwanted = {name: why for name, why in found.items() if why and name not in kept}

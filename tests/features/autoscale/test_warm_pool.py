@@ -24,7 +24,13 @@ from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
 from providers.errors import Forbidden
 from providers.middleware import Middleware
-from providers.simulated.world.scenario import BadTemplate, CapacityLimit, TemplateOutcome
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    CapacityLimit,
+    CreationFault,
+    CreationOutcome,
+    TemplateOutcome,
+)
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -50,6 +56,17 @@ def warm_fleet(**spec: Any) -> ScalingFleet:
     web = ScalingFleet(3, **{"autoscale": {**rules(), "minReplicas": 3}, **spec})
     assert (len(web.serving), web.deallocated) == (3, WARM)
     return web
+
+
+def test_broken_surplus_vm_is_deleted() -> None:
+    """A new VM whose boot has failed is not kept for six hours once the warm pool is full without it."""
+    web = warm_fleet()
+    rules_before = web.spec["autoscale"]
+    web.scenario(creations=(CreationFault(CreationOutcome.OS_TIMED_OUT),))
+    web.edit(autoscale={**rules_before, "warm": {"members": 3}})
+    web.until(lambda: "NotServing" in web.waits, 60)
+    web.edit(autoscale=rules_before)
+    web.until(lambda: web.names("delete") == [vm(6)], 15)
 
 
 def test_warm_vms_are_no_members() -> None:
