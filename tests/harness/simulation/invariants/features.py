@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
+from controller.core.protection import approval_tokens
 from controller.core.protection.locks import deletion_lock
 from controller.spec.values import Action
 from providers.base import InstanceRequest, PowerOperation
@@ -31,7 +32,7 @@ from tests.harness.simulation.moments import (
 from tests.harness.simulation.old_set import old_ref
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
@@ -221,6 +222,8 @@ def large_edits_are_approved(
     if not is_removal or fleet.absent or world.approved(fleet):
         return
     left = sum(map(_left_by_edit, fleet.pools))
+    if is_old_vm and _began_with_approval(world.specs_of(change.ref), moments[0], left):
+        return
     # VMs beyond what any spec or the load has wanted go without an edit.
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
     if fleet.pools[0].autoscale:
@@ -230,6 +233,13 @@ def large_edits_are_approved(
     had = min(needed, *map(_in_place, counted))
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
+
+
+def _began_with_approval(specs: Iterable[Fleet], moment: Moment, left: int) -> bool:
+    """Whether a migration has used the approval of an earlier spec that left it no more VMs."""
+    used = approval_tokens.parse(moment.set_tags.get(tags.APPROVED)).tokens
+    smaller = (spec for spec in specs if sum(map(_left_by_edit, spec.pools)) <= left)
+    return any(approval_tokens.is_token_of(spec, token) for spec in smaller for token in used)
 
 
 def _left_by_edit(pool: Pool) -> int:
