@@ -11,6 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import count_members
+from controller.core.disruption import marking
 from controller.core.disruption.pace import read_pace
 from controller.core.gate.old_set import OldSetGate
 from controller.core.migration import share
@@ -126,8 +127,10 @@ def _left_behind(fleet: Fleet, record: Record | None) -> Iterator[str]:
 
 def _serving(context: PlanningContext, draft: PlanDraft) -> int:
     """Count the new VMs that serve, and that no other work is about to take out of service."""
-    # An adoption may still fail.
-    busy = {*draft.admitted, *context.disruption_records, *(vm.name for vm in context.adopting)}
+    # Some records only remember work that has ended. An adoption may still fail.
+    resting = {work.member.name for work in marking.select(context).resting}
+    marked = context.disruption_records.keys() - resting
+    busy = {*draft.admitted, *marked, *(vm.name for vm in context.adopting)}
     return sum(
         context.serving[one.name] is Answer.YES and one.name not in busy
         for one in context.by_phase.active

@@ -12,7 +12,7 @@ from controller.spec.values import Action
 from providers.base import LockLevel
 from providers.operations import SingleDelete
 from providers.simulated.world.companions import FailedProbe
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit, Cure
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, CONSENT, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import OLD, vm
@@ -344,3 +344,14 @@ def test_stopped_migration_reports_its_last_work() -> None:
     report = fleet.one_pass()
     assert report.status is not None
     assert (report.in_flight, report.status.summary) == (True, "Reconciling")
+
+
+def test_repaired_vm_counts_as_serving() -> None:
+    """A new VM that serves after a restart takes the place of an old one, although its repair is still on record."""
+    fleet = MigratingFleet(2, repair={"actions": ["Restart"], "graceMinutes": 30})
+    fleet.until(lambda: fleet.serving)
+    fleet.edit(migration="Paused")
+    fleet.region.make_unhealthy(min(fleet.serving), cured_by=Cure.RESTART)
+    fleet.until(lambda: any(found.acted_at for found in fleet.disruption_records.values()))
+    fleet.edit(migration=None)
+    fleet.until(lambda: not fleet.old_serving, 30)
