@@ -110,8 +110,9 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         present = members.active(context, pool)
         earlier = _lowest_version(present, good.template) if good else ""
         image = _lowest_version(present, pool.template)
-        # A pool without such VMs has had the same versions as the others.
-        image = image or _lowest_version(context.by_phase.active, pool.template)
+        # A pool without such VMs has had the same versions as the others that follow the image.
+        others = [vm for other in _pools(context) for vm in members.active(context, other)]
+        image = image or _lowest_version(others, pool.template)
         progress = replace(progress, image=image, good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
         return progress

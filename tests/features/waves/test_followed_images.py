@@ -12,7 +12,7 @@ from controller.core.model.waves import Policy, Wave
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import RunningFleet, pools, quick, template
+from tests.harness.running_fleet import OLD, RunningFleet, pools, quick, template
 
 pytestmark = pytest.mark.slow
 
@@ -204,6 +204,19 @@ def test_empty_pool_after_lost_tags() -> None:
     web.edit(**pools("latest", a=1, b=1))
     web.converge()
     assert web.images == {first: 2}
+
+
+def test_pinned_pool_lends_no_version() -> None:
+    """If the record is lost, a pool without VMs does not get the version that the spec names for another pool."""
+    spec = pools("latest", pinned=1, following=0)
+    spec["pools"][0]["template"] = template(OLD)
+    web = RunningFleet(**spec, update=_following(skip=[OLD]))
+    web.write_tags({})
+    web.new_process()
+    spec["pools"][1]["replicas"] = 1
+    web.edit(**spec)
+    web.converge()
+    assert (web.images.total(), web.images[OLD]) == (2, 1)
 
 
 def test_pause_holds_a_version() -> None:
