@@ -222,8 +222,6 @@ def large_edits_are_approved(
     if not is_removal or fleet.absent or world.approved(fleet):
         return
     left = sum(map(_left_by_edit, fleet.pools))
-    if is_old_vm and _began_with_approval(world.specs_of(change.ref), moments[0], left):
-        return
     # VMs beyond what any spec or the load has wanted go without an edit.
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
     if fleet.pools[0].autoscale:
@@ -231,15 +229,18 @@ def large_edits_are_approved(
     # Without replicas a migration stops, so the edit removes no old VM.
     counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
     had = min(needed, *map(_in_place, counted))
+    if is_old_vm:
+        had = min([had, *_last_approved(world.specs_of(change.ref), moments[0])])
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
 
-def _began_with_approval(specs: Iterable[Fleet], moment: Moment, left: int) -> bool:
-    """Whether a migration has used the approval of an earlier spec that left it no more VMs."""
-    used = approval_tokens.parse(moment.set_tags.get(tags.APPROVED)).tokens
-    smaller = (spec for spec in specs if sum(map(_left_by_edit, spec.pools)) <= left)
-    return any(approval_tokens.is_token_of(spec, token) for spec in smaller for token in used)
+def _last_approved(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
+    """Yield the count whose approval was used last. A migration is on its way there, so a later edit begins at it."""
+    latest = approval_tokens.parse(moment.set_tags.get(tags.APPROVED)).tokens[:1]
+    for spec in specs:
+        if any(approval_tokens.is_token_of(spec, token) for token in latest):
+            yield sum(map(_left_by_edit, spec.pools))
 
 
 def _left_by_edit(pool: Pool) -> int:
