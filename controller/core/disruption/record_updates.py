@@ -15,6 +15,7 @@ from controller.core.disruption.disruption_records import (
     read_records,
 )
 from controller.core.disruption.outcome import Outcomes
+from controller.core.disruption.reads import has_lost_tags
 from controller.core.disruption.replacement import outlives_deletion
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
@@ -39,6 +40,7 @@ def update_records(context: PlanningContext, draft: PlanDraft) -> None:
     if locks_are_unreadable:
         # That stops all work without undoing any, so the tags stay as they are.
         _report_unreadable_locks(draft)
+        _keep_lost_drains(context, draft)
         return
     _end_others(outcomes)
     actions.undo_refused_updates(outcomes)
@@ -70,6 +72,14 @@ def _report_unreadable_locks(draft: PlanDraft) -> None:
     for disruption in draft.disruptions:
         if disruption.waits and disruption.waits.reason is Prevented.LOCKS_UNREADABLE:
             draft.blocked.append(replace(disruption.waits, instance=disruption.instance))
+
+
+def _keep_lost_drains(context: PlanningContext, draft: PlanDraft) -> None:
+    """Store the records that were made up for lost ones. The next pass cannot, because this one writes the other tags."""
+    if has_lost_tags(context.observed):
+        text = format_records(read_records(context.observed))
+        if text != tag_values.read(context.observed, tags.LEAVING):
+            draft.disruption_tag = text
 
 
 def _excuse_surplus(draft: PlanDraft) -> None:

@@ -399,6 +399,24 @@ def test_lost_drain_outlasts_a_failed_read() -> None:
     assert vm(3) in web.serving
 
 
+@dataclass(eq=False)
+class _WithoutLocks(Middleware):
+    """Cannot read the locks."""
+
+    async def observe(self, *arguments: Any, **keywords: Any) -> Any:
+        return replace(await super().observe(*arguments, **keywords), locks=None)
+
+
+def test_lost_drain_outlasts_unreadable_locks() -> None:
+    """A lost drain is undone although the locks cannot be read in the pass that writes the tags again."""
+    web = drained_without_tags()
+    provider, web.provider = web.provider, _WithoutLocks(web.provider)
+    web.run(2)
+    web.provider = provider
+    web.run(5)
+    assert vm(3) in web.serving
+
+
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
