@@ -51,7 +51,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     fleet, now = context.fleet, context.now
     removed, used = requested_removal(context), read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
-    by_edit = max(0, removed - unused_successors(context))
+    by_edit = max(0, removed - unused_successors(context)) if removed else 0
     return approval(
         fleet,
         removed,
