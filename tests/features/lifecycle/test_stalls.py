@@ -116,9 +116,10 @@ def test_started_vm_gets_the_deadline() -> None:
 
 def test_silent_vm_beside_stopped_one() -> None:
     """A new VM without health reports stalls its rollout, also if a stopped old VM keeps that from counting as a failure."""
-    web = RunningFleet(replicas=1, update=quick(30))
+    network = {"subnet": template()["network"]["subnet"], "outbound": "natGateway"}
+    web = RunningFleet(replicas=1, template=template(network=network), update=quick(30))
     web.by_hand(vm(1), PowerOperation.POWER_OFF)
-    web.edit(NEW, replicas=2)
+    web.edit(template=template(NEW, network=network), replicas=2)
     web.run(8)
     set_health(web, vm(2), Health.UNKNOWN)
     web.until(lambda: web.stalled == "RolloutStuck", 30)
