@@ -212,6 +212,12 @@ def _copy_records(context: PlanningContext, draft: PlanDraft) -> None:
 
 PHASES = (
     # --- The fleet as a whole ---
+    # Before all phases that continue or end disruption records.
+    PlanPhase(
+        "store the records of lost drains",
+        Mode.FROZEN | Mode.DELETING | Mode.NORMAL,
+        record_updates.keep_lost_drains,
+    ),
     PlanPhase("grow a frozen fleet", Mode.FROZEN, frozen.only_grow),
     PlanPhase(
         "cancel a deletion that the spec no longer asks for",

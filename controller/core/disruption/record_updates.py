@@ -40,7 +40,6 @@ def update_records(context: PlanningContext, draft: PlanDraft) -> None:
     if locks_are_unreadable:
         # That stops all work without undoing any, so the tags stay as they are.
         _report_unreadable_locks(draft)
-        _keep_lost_drains(context, draft)
         return
     _end_others(outcomes)
     actions.undo_refused_updates(outcomes)
@@ -74,7 +73,7 @@ def _report_unreadable_locks(draft: PlanDraft) -> None:
             draft.blocked.append(replace(disruption.waits, instance=disruption.instance))
 
 
-def _keep_lost_drains(context: PlanningContext, draft: PlanDraft) -> None:
+def keep_lost_drains(context: PlanningContext, draft: PlanDraft) -> None:
     """Store the records that were made up for lost ones. The next pass cannot, because this one writes the other tags."""
     if has_lost_tags(context.observed):
         text = format_records(read_records(context.observed))

@@ -417,6 +417,16 @@ def test_lost_drain_outlasts_unreadable_locks() -> None:
     assert vm(3) in web.serving
 
 
+def test_lost_drain_outlasts_a_cancelled_deletion() -> None:
+    """A lost drain is undone although the tags are written again while the fleet waits for its deletion."""
+    web = drained_without_tags()
+    web.edit(state="Absent", deletionPolicy="Delete")
+    web.run(3)
+    web.edit(state=None)
+    web.run(5)
+    assert vm(3) in web.serving
+
+
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
