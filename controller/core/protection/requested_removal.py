@@ -29,17 +29,7 @@ def requested_removal(context: PlanningContext) -> int:
         return 0
     if fleet.absent:
         return len(context.by_phase.live)
-    # With adopted VMs, nothing shows which part of the surplus is that of lower demand.
-    is_all_requested = adoption.surplus(context) > 0
-    left = Counter(
-        {
-            pool.name: min(pool.wanted.left, pool.wanted.total)
-            if is_all_requested
-            else pool.wanted.left
-            for pool in fleet.pools
-        }
-    )
-    existing = _existing(context)
+    existing, left = _existing(context), _left(context)
     with_old_vms = existing.total() + old_vms(context) - left.total()
     return max((existing + awaited(context) - left).total(), with_old_vms)
 
@@ -50,7 +40,7 @@ def unused_successors(context: PlanningContext) -> int:
     active = context.by_phase.active if surplus else ()
     replaced = {vm.instance.tags.get(REPLACES) for vm in active} - context.disruption_records.keys()
     kept = Counter(context.pools[vm.name].name for vm in active if vm.name in replaced)
-    return (kept & surplus).total()
+    return (kept & surplus & (_existing(context) - _left(context))).total()
 
 
 @once_per_context
@@ -73,6 +63,20 @@ def old_vms(context: PlanningContext) -> int:
     if context.fleet.migration is None:
         return 0
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
+
+
+def _left(context: PlanningContext) -> Counter[str]:
+    """Count the VMs that the spec leaves, by pool name."""
+    # With adopted VMs, nothing shows which part of the surplus is that of lower demand.
+    is_all_requested = adoption.surplus(context) > 0
+    return Counter(
+        {
+            pool.name: min(pool.wanted.left, pool.wanted.total)
+            if is_all_requested
+            else pool.wanted.left
+            for pool in context.fleet.pools
+        }
+    )
 
 
 @once_per_context

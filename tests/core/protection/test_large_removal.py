@@ -44,6 +44,19 @@ def test_unused_successor_is_no_removal(replicas: int, *, waits: bool) -> None:
     assert plan(a_fleet(replicas), seen, Memory(), NOW).awaits_approval is waits
 
 
+def test_old_successor_hides_no_edit() -> None:
+    """A replacement in one pool does not make up for a VM that an edit takes from another, whatever older tags say."""
+    tagged = {2: {REPLACES: "web-000001"}, 3: {REPLACES: "web-000002"}}
+    front = [replace(a_member(n, tags=tagged.get(n, {})), pool="front") for n in (1, 2, 3)]
+    back = [replace(a_member(n), pool="back") for n in (4, 5)]
+    seen = observed([*front, *back])
+    assert seen.scale_set is not None
+    marked = replace(seen.scale_set, tags={**seen.scale_set.tags, LEAVING: "2a"})
+    seen = replace(seen, scale_set=marked, others=(Removal(GROUPS, 16, 15),))
+    fleet = a_fleet(pools=(a_pool(2, name="front"), a_pool(1, name="back")))
+    assert plan(fleet, seen, Memory(), NOW).awaits_approval
+
+
 def test_removed_pool_holds_no_other_fleet() -> None:
     """VMs whose pool is missing in the spec are kept, so they do not count, unless the fleet is deleted."""
     front = [replace(a_member(n), pool="front") for n in range(1, 9)]
