@@ -118,9 +118,12 @@ class People:
             self._allow_zones_of_slots(ref)
             if obstacle == "IdentityMismatch":
                 self._restore_pools(ref)
-            if obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref):
+            needs_template = obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref)
+            if needs_template:
                 world.events.correct_template(ref)
-            elif again and obstacle and obstacle != "ApprovalNeeded":
+            # No template helps a quorum above its cost limit, whose rollouts wait.
+            may_need_room = obstacle == "CostLimit" or not needs_template
+            if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
         self.approve_specs()
 
