@@ -109,14 +109,21 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
         present = members.active(context, pool)
         earlier = _lowest_version(present, good.template) if good else ""
-        image = _lowest_version(present, pool.template)
-        # A pool without such VMs has had the same versions as the others that follow the image.
-        others = [vm for other in _pools(context) for vm in members.active(context, other)]
-        image = image or _lowest_version(others, pool.template)
-        progress = replace(progress, image=image, good_image=earlier)
+        shown = (_lowest_version(vms, pool.template) for vms in _witnesses(context, pool))
+        progress = replace(progress, image=next(filter(None, shown), ""), good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
         return progress
     return replace(progress, image=_newest(context, pool))
+
+
+def _witnesses(context: PlanningContext, pool: Pool) -> Iterator[Sequence[Member]]:
+    """Yield the groups of VMs that show which version a pool had, the most reliable first.
+
+    A pool without VMs has had the same versions as the others that follow the image.
+    """
+    for pools in ([pool], _pools(context)):
+        yield [vm for one in pools for vm in members.active(context, one)]
+        yield [vm for vm in context.observed.warm if context.pool_of(vm) in pools]
 
 
 def _lowest_version(vms: Sequence[Member], template: Template) -> str:

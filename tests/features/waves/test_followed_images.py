@@ -11,6 +11,7 @@ from controller.core.acceptance.selector import parse_selector
 from controller.core.model.waves import Policy, Wave
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
+from tests.features.workers.test_kept_disks import at_night, morning
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import OLD, RunningFleet, pools, quick, template
 
@@ -204,6 +205,20 @@ def test_empty_pool_after_lost_tags() -> None:
     web.edit(**pools("latest", a=1, b=1))
     web.converge()
     assert web.images == {first: 2}
+
+
+def test_sleeping_pool_after_lost_tags() -> None:
+    """If the record is lost while all VMs are deallocated, they get a new version when it is old enough."""
+    web = at_night(template=template("latest"), update=_following(minAgeDays=1))
+    (first,) = web.images
+    web.region.publish_image(V1)
+    web.write_tags({})
+    web.new_process()
+    web.run(3)
+    morning(web)
+    assert web.images == {first: 3}
+    web.skip(DAY)
+    web.until(lambda: web.images == {V1: 3}, minutes=60)
 
 
 def test_pinned_pool_lends_no_version() -> None:
