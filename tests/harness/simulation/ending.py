@@ -97,15 +97,19 @@ class Ending:
         self.began = world.now
         self._stalls.clear()
         self.changed_at = dict.fromkeys(world.desired, world.now)
+        # After an override the count falls step by step, and a rollout replaces the VMs that it still has.
+        most_places = dict.fromkeys(world.desired, 0)
         while not world.finished.is_set():
             situations = [self.situation(ref) for ref in world.refs]
             found: dict[str, str | None] = {}
             for it in situations:
-                world.report_all("I38", outcomes.few_creations(it, self.began + _NOTICED_SECONDS))
+                name, noticed = it.fleet.ref.name, self.began + _NOTICED_SECONDS
+                most_places[name] = max(most_places[name], it.places)
+                world.report_all("I38", outcomes.few_creations(it, noticed, most_places[name]))
                 self._note_stall(it.fleet.ref)
                 is_paused = any(one.pause for one in situations[0].now.progress.values())
                 holds_wave = any(found.values()) or is_paused or situations[0].wakes_by_itself
-                found[it.fleet.ref.name] = self._obstacle(it, earlier=holds_wave)
+                found[name] = self._obstacle(it, earlier=holds_wave)
             if None not in found.values():
                 for it in situations:
                     self._check_rest(it, found[it.fleet.ref.name] or "")

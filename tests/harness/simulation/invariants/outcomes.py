@@ -79,6 +79,12 @@ class Situation:
         pools = zip(self.fleet.pools, fewest.pools, most.pools, strict=True)
         return [(pool, low.replicas, high.replicas) for pool, low, high in pools]
 
+    @property
+    def places(self) -> int:
+        """The number of VMs that the fleet may want now, by its autoscaling or its counts."""
+        limits = (pool.autoscale.max_replicas for pool in self.fleet.pools if pool.autoscale)
+        return sum(limits) or sum(max(pool.replicas, most) for pool, _, most in self.ranges)
+
     @cached_property
     def left_by_people(self) -> set[str]:
         """The VMs that people have stopped or drained with a command."""
@@ -583,16 +589,13 @@ def bad_template_is_not_proven(it: Situation) -> Iterator[str]:
             yield f"the rollout of {version} is done, although no VM works with it"
 
 
-def few_creations(it: Situation, since: float) -> Iterator[str]:
+def few_creations(it: Situation, since: float, places: int) -> Iterator[str]:
     """I38: without faults or edits, each place gets at most two new VMs that work, and one more for each operation.
 
     A version of a followed image is a rollout of its own, after that of an edit: docs/concepts/rollouts.md.
     """
     worked = it.world.checker.began_to_work
     new = [name for name, at in worked.items() if at > since and name.startswith(it.fleet.ref.name)]
-    rules = [pool.autoscale for pool in it.fleet.pools]
-    counts = sum(max(pool.replicas, most) for pool, _, most in it.ranges)
-    places = sum(found.max_replicas for found in rules if found) or counts
     has_maintenance = Event.MAINTENANCE in it.world.events.happened
     follows_image = it.world.options.traits.follows_image
     most = places * (2 + len(it.fleet.operations) + has_maintenance + follows_image) + 2
