@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Prevented
-from controller.core.model.tags import FLEET, OWNER, RELEASED, SLOT, owner_mark
+from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, SLOT, owner_mark
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
 from providers.simulated.world import events
@@ -241,5 +241,9 @@ class People:
             if FLEET in vm.tags and OWNER not in vm.tags:
                 restored = ForeignEdit(0, vm.name, {OWNER: owner_mark(vm.ref)})
                 events.apply(region, restored, self._world.now)
+                # It has missed the renaming of its pool, which may have other VMs by now.
+                spec = self._world.spec_of(vm.ref)
+                if spec and vm.tags.get(POOL, "") not in {"", *(pool.name for pool in spec.pools)}:
+                    self._world.checker.by_people.add(vm.name.lower())
             elif vm.name.lower() in self._world.checker.copies and SLOT in vm.tags:
                 region.vms.drop(vm)

@@ -172,7 +172,8 @@ class RareStates:
         self._own += 1
         name = f"{_OWN_VMS}{self._own}"
         self._join(ref, name, {})
-        if desired.traits.replaces_adopted and (vm := world.region.world.vms.member(ref, name)):
+        vm = world.region.world.vms.member(ref, name)
+        if vm and world.options.traits.replaces_adopted:
             # Only what Azure shows is compared, so without an image it may be up to date.
             storage = {"imageReference": {"id": f"{ref.resource_group_id}/{_OWN_IMAGE}"}}
             world.region.world.store(
