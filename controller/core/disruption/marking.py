@@ -148,7 +148,8 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         return {}
     counted = (one for one in context.by_phase.active if one.name not in context.lost)
     surplus = Counter(context.pools[one.name].name for one in counted)
-    surplus -= Counter({pool.name: pool.count for pool in fleet.pools})
+    leaving = _broken_victims(context)
+    surplus -= Counter({pool.name: pool.count for pool in fleet.pools}) + leaving
     room: Counter[str | None] = Counter(
         {
             pool.name: proven_surge.limit(context.memory, pool.name, budget_of(fleet, pool).surge)
@@ -179,10 +180,23 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     for work in others:
         pool = context.pools[work.member.name].name
         would_stay = pool in vacated and work.record.action is not Action.REPLACE
-        if min(room[pool], room[None]) > 0 and not would_stay:
+        if min(room[pool], room[None]) > 0 and not (would_stay or leaving[pool]):
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
+
+
+def _broken_victims(context: PlanningContext) -> Counter[str]:
+    """Count the broken VMs of each pool that a scale-in drains.
+
+    None becomes a substitute: work on it would take the place of the VM that it stands in for, and make it surplus again.
+    """
+    return Counter(
+        context.pools[name].name
+        for name, record in context.disruption_records.items()
+        if record.reason is Reason.SCALE_IN and name in context.pools
+        if context.health[name] is Answer.NO
+    )
 
 
 def _leftovers(context: PlanningContext, replaced: Collection[str]) -> Counter[str]:

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 WAITING = "Waiting"
 """The state of a rollout that waits for other fleets, or until its deallocated VMs run."""
 _DEALLOCATED = "it continues when its deallocated VMs run again"
+_ALL_OFF = "it continues when one of its new VMs serves again"
 NOT_STORED = "is not stored here"
 TAGS_LOST = (
     "the scale set has lost the tags of Evenkeel, which writes them again; "
@@ -314,9 +315,21 @@ def _running(
         )
     if starting := _starting(context, pool, progress):
         return replace(found, waits=starting.detail, until=starting.until, stuck=starting.stalls)
+    if _is_left_without_trial(context, pool, progress):
+        return replace(found, waits=_ALL_OFF, held=True)
     if baking := _baking(context, pool, progress):
         return replace(found, waits=baking[0], until=baking[1])
     return _waiting(found, own, draft)
+
+
+def _is_left_without_trial(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether people have switched off all VMs with the new template, and no other VM will get it."""
+    new = len(members.updated(context, pool, progress))
+    if not new or new > steps.count_off(context, pool, progress):
+        return False
+    old = len(members.outdated(context, pool, progress))
+    is_full = len(members.active(context, pool)) >= pool.count
+    return is_full and old == len(steps.skipped(context, pool, progress))
 
 
 def _starting(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:

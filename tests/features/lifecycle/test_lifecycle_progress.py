@@ -493,6 +493,40 @@ def test_operation_waits_for_a_stopped_vm() -> None:
     assert web.stalled == "InstancesStopped", web.transcript()
 
 
+@pytest.mark.parametrize("new", [2, 3])
+def test_rollout_without_running_vm_stalls(new: int) -> None:
+    """If people switch off all VMs during a rollout, the fleet is stalled until they start them."""
+    steps = [{"members": 2, "bakeMinutes": 20}]
+    web = RunningFleet(update=quick(steps=steps, maxSurge=0, maxUnavailable=1))
+    web.edit(NEW)
+    web.until(lambda: web.images[NEW] == new and len(web.serving) == len(web.vms) == 3)
+    web.missing = 3
+    for name in web.vms:
+        web.by_hand(name, PowerOperation.DEALLOCATE)
+    web.run(3)
+    assert web.stalled == "InstancesStopped", web.transcript()
+    assert "it continues when one of its new VMs serves again" in web.said
+    for name in web.vms:
+        web.by_hand(name, PowerOperation.START)
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
+def test_broken_leftover_is_no_substitute() -> None:
+    """A broken VM that a scale-in drains is deleted, and not kept for a rollout that would update and drain it in turns."""
+    web = RunningFleet(update=quick(), drain={"timeoutMinutes": 5})
+    web.scenario(bad_templates=(BadTemplate(image=NEW),))
+    web.edit(NEW)
+    web.until(lambda: vm(4) in web.vms)
+    web.hold(vm(2), vm(3), vm(4))
+    web.edit(replicas=2, template=template(NEW, userData={"inline": "second"}))
+    web.until(lambda: vm(1) not in web.vms, 20)
+    web.hold(vm(2), vm(3), vm(4), value=None)
+    web.settle("RolledBack")
+    assert web.kinds(vm(4)) == ["create", "install", "drain", "delete"]
+    assert web.serving == {vm(2), vm(3)}
+
+
 def test_end_of_work_is_no_stall() -> None:
     """A fleet is not stalled in the pass that records that a patched VM serves again, so that its substitute can go."""
     web = RunningFleet(replicas=1, drain={"timeoutMinutes": 1}, update={"maxSurge": 1})
