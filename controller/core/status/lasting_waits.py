@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.disruptions import Disruption
     from controller.core.model.observed import Member, UnavailableOffering
     from controller.core.model.steps import Plan
 
@@ -51,10 +52,17 @@ def goes_on(plan: Plan, now: datetime) -> bool:
     ends = {*(rollout.until for rollout in plan.rollouts), *plan.grace_ends} - _retries(plan)
     ends_soon = any(end and end <= now + PROGRESS_DEADLINE for end in ends)
     # A VM that has just failed gets its turn when it has had time to recover.
-    free = (work for work in plan.disruptions if not (work.needs_person or is_forbidden(work)))
+    free = (
+        work for work in plan.disruptions if not (_is_left_to_person(work) or is_forbidden(work))
+    )
     recent = _recently_down(plan, now)
     is_soon_due = any(work.instance in recent for work in free)
     return _is_in_progress(plan) or plan.awaits_start or ends_soon or is_soon_due
+
+
+def _is_left_to_person(work: Disruption) -> bool:
+    is_off = work.waits is not None and work.waits.reason is Prevented.SWITCHED_OFF
+    return work.needs_person or (is_off and work.stage is Stage.RESTING)
 
 
 def awaits_job(plan: Plan) -> bool:

@@ -512,6 +512,18 @@ def test_rollout_without_running_vm_stalls(new: int) -> None:
     assert web.images == {NEW: 3}
 
 
+def test_stopped_vm_stalls_single_passes() -> None:
+    """A VM that a person has stopped stalls its fleet, also for a process that does not know since when it is off."""
+    web = RunningFleet()
+    web.missing = 1
+    web.ask(vm(1), action=Action.STOP)
+    web.until(lambda: vm(1) not in web.serving)
+    web.run(20)
+    web.new_process()
+    web.one_pass()
+    assert web.stalled == "InstancesStopped", web.transcript()
+
+
 def test_broken_leftover_is_no_substitute() -> None:
     """A broken VM that a scale-in drains is deleted, and not kept for a rollout that would update and drain it in turns."""
     web = RunningFleet(update=quick(), drain={"timeoutMinutes": 5})
