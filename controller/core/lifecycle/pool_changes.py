@@ -6,6 +6,7 @@ deletion is approved: a merge can remove a pool by mistake, and its VMs may hold
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of
@@ -35,7 +36,7 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
     steps: list[Tag] = []
     with_role = context.observed.with_role
-    followed = {member.pool for member in with_role if member.pool}
+    followed = {member.pool for member in with_role} | _with_several_templates(context)
     for member in (*context.by_phase.active, *context.by_phase.failed, *with_role):
         pool = context.pool_of(member)
         if pool is None or (member.pool or "") == pool.name or member.name in deleted:
@@ -48,11 +49,18 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
             else "the fleet has no pools any more"
         )
         tags = {POOL: pool.name or None}
-        # VMs with a role that get their tag in a later pass must still find where this one has gone.
-        if member.pool in followed and len(member.instance.tags) < TAG_LIMIT:
+        # VMs with a role or another template that get their tag in a later pass must still find where this one has gone.
+        if member.pool and member.pool in followed and len(member.instance.tags) < TAG_LIMIT:
             tags[FORMER_POOL] = member.pool
         steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
     draft.add_steps(steps[:MAX_TAGS_PER_PASS])
+
+
+def _with_several_templates(context: PlanningContext) -> set[str | None]:
+    """Return the pools that are no longer in the spec, and whose VMs do not all have the same template."""
+    present = {pool.name for pool in context.fleet.pools}
+    kinds = {(vm.pool, vm.fingerprint) for vm in context.by_phase.active if vm.pool not in present}
+    return {pool for pool, count in Counter(pool for pool, _ in kinds).items() if count > 1}
 
 
 def remove_members(

@@ -155,10 +155,12 @@ class _Assignment:
         self._lacking = {pool.name: pool.count for pool in fleet.pools}
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
+        self._origins: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         for member in members:
             if member.name in tagged:
                 name = tagged[member.name].name
                 self._templates[name].add(member.fingerprint)
+                self._origins[name].add(member.instance.tags.get(FORMER_POOL))
                 self._sizes[name].add(member.instance.size.lower())
                 self._lacking[name] -= _counts(member, now) and member.name not in additional
 
@@ -186,8 +188,10 @@ class _Assignment:
             self._assign(member, [pool])
 
     def has_peers(self, pool: Pool, member: Member) -> bool:
-        """Whether a pool has VMs like this one, as after a renaming whose tagging was interrupted."""
-        return member.fingerprint in self._templates[pool.name] and _has_size(pool, member)
+        """Whether a pool has VMs like this one or from its pool, as after a renaming whose tagging was interrupted."""
+        has_neighbour = not _is_free(member) and member.pool in self._origins[pool.name]
+        has_alike = member.fingerprint in self._templates[pool.name]
+        return (has_neighbour or has_alike) and _has_size(pool, member)
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""

@@ -464,6 +464,18 @@ def test_rename_while_vms_lack_tags() -> None:
     assert web.images == {NEW: 2}
 
 
+def test_renaming_of_mixed_pool_continues() -> None:
+    """If only the VM with one template has got the new name of its pool, that with another follows without an approval."""
+    web = RunningFleet(**pools(blue=1))
+    web.edit(**pools(NEW, blue=2))
+    web.until(lambda: len(web.serving) == 2)
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.edit(**pools("3.0.0", front=2))
+    web.run(5)
+    assert web.vms[vm(2)].tags[tags.POOL] == "front"
+    assert (web.plan.approval, len(web.vms)) == (None, 2)
+
+
 def test_extensions_follow_lost_tags() -> None:
     """A new VM that lacks its tags while the others get their extensions gets its own when it has the tags back."""
     web = RunningFleet(replicas=1)
