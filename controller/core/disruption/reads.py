@@ -90,7 +90,8 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
     # A scale-in must know which VMs get no connections before it chooses others.
     may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
-    if not is_drained and not (fleet.drain and (has_lost_tags(observed) or may_begin)):
+    # A command drains a VM also if the spec has no ``drain``.
+    if not (is_drained or has_lost_tags(observed) or (fleet.drain and may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
     return tuple(

@@ -603,3 +603,14 @@ def test_no_drain_while_another_returns() -> None:
     web.write_tags(web.tags | {tags.LEAVING: f"{returning.text} {recorded.text}"})
     web.run(3)
     assert web.names("drain") == [vm(1)]
+
+
+def test_requested_drain_after_lost_tags() -> None:
+    """If the tags are lost, a VM that a command has drained serves again, also in a fleet without ``drain``."""
+    web = RunningFleet()
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: vm(1) not in web.serving)
+    web.write_tags({})
+    web.run(5)
+    assert vm(1) in web.serving
