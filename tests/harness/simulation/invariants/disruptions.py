@@ -240,7 +240,9 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     if pool is not None or len(own | excused) < one.pool.replicas:
         return 0
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
-    if not any(had[name].tags.get(tags.REPLACES) in had for name in own & had.keys()):
+    # The pass that takes a VM out may first remove the tag of the substitute that stays in its place.
+    seen = (vm for moment in one.moments for name, vm in moment.members.items() if name in own)
+    if not any(vm.tags.get(tags.REPLACES) in had for vm in seen):
         return 0
     limits = limits_of(one.fleet, None)
     if not limits.missing and len(had) >= limits.wanted + limits.surge:
