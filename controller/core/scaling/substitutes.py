@@ -95,7 +95,9 @@ def _kept(
     named = {name.lower() for name in context.fleet.scale_in.remove}
     for member in members:
         is_excluded = member.instance.zone in context.fleet.placement.excluded
-        is_given_up = is_excluded and member.name not in doubles.values()
+        # An adopted VM goes only by a replacement, if ``adoptionPolicy`` allows one.
+        may_give_way = member.name in doubles or (member.owned and not member.adopted)
+        is_given_up = is_excluded and may_give_way and member.name not in doubles.values()
         is_double = member.name in doubles and not is_off_on_purpose(context, member)
         if not (is_double or is_given_up or member.name.lower() in named):
             yield member.name, blocker

@@ -529,3 +529,19 @@ def test_failures_of_another_pool_hide_no_approval() -> None:
     for _ in range(10):
         web.run(1)
         assert web.stalled == "ApprovalNeeded"
+
+
+def test_withdrawn_successor_spares_adopted_vm() -> None:
+    """If VMs are switched off during a rollout, its additional VM is no reason to delete an adopted one in an excluded zone."""
+    web = RunningFleet(replicas=1, update=quick())
+    zone = next(zone for zone in "123" if zone not in web.zones)
+    create_by_hand(web, "anna", zone, {})
+    web.edit(replicas=2, adopt=["anna"], placement={"zones": ["1", "2", "3"], "exclude": [zone]})
+    web.run(10)
+    web.edit(NEW)
+    web.until(lambda: web.sent("install"))
+    web.skip(5)
+    for name in ("anna", vm(1)):
+        web.by_hand(name, PowerOperation.DEALLOCATE)
+    web.run(30)
+    assert web.sent("delete") == []
