@@ -20,6 +20,7 @@ from controller.core.gate import floor
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Answer, is_off
+from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
@@ -86,6 +87,22 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)
+
+
+def _place_stays_free(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A VM of a removed pool would take the free place and be replaced in its turn, so that it goes without its approval."""
+    context, member = ledger.context, proposal.member
+    outside = context.by_phase.outside
+    if not (outside and proposal.deletes) or context.health[member.name] is Answer.NO:
+        return None
+    approval = needed_approval(context)
+    if approval is None or approval.given:
+        return None
+    others = [vm for vm in context.observed.owned if vm.name != member.name]
+    joined = assign_pools(context.fleet, others, context.now)
+    joining = next((vm.name for vm in outside if vm.name in joined), None)
+    words = f"{joining} would take its place, and the deletion of {joining} is not approved"
+    return Blocked(Prevented.APPROVAL, words) if joining else None
 
 
 def _left_to_its_work(ledger: Ledger, proposal: Proposal) -> Blocked | None:
@@ -293,6 +310,7 @@ RULES = (
     # What a person has forbidden comes first: it does not end by waiting, so it is the reason to show.
     Rule(_protected, Kind.CLEAN_UP | _SHRINKING | WORK),
     Rule(_approved, Kind.POOL_REMOVAL | WORK),
+    Rule(_place_stays_free, WORK),
     Rule(_successor_is_described, Kind.CLEAN_UP | WORK),
     Rule(_failed_recently, Kind.CLEAN_UP),
     Rule(_meltdown, Kind.INFERRED),

@@ -487,3 +487,15 @@ def test_extensions_follow_lost_tags() -> None:
     web.region.world.store(replace(web.region.vm(vm(2)), tags=before))
     web.run(5)
     assert web.kinds(vm(2)) == ["create", "install"]
+
+
+@pytest.mark.parametrize("surge", [0, 3])
+def test_rollout_does_not_empty_removed_pool(surge: int) -> None:
+    """VMs for which a renamed pool has no room do not go one by one in its rollout, but wait for their approval."""
+    web = RunningFleet(**pools(blue=3), update=quick(maxSurge=surge, maxUnavailable=1))
+    web.edit(**pools(NEW, front=2))
+    web.run(60)
+    assert (web.stalled, vm(3) in web.serving) == ("ApprovalNeeded", True)
+    web.approve()
+    web.converge()
+    assert web.images == {NEW: 2}
