@@ -19,6 +19,7 @@ from controller.core.rollout import advance, control, versions
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.errors import ProviderError
+from providers.simulated import old_sets
 from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import (
@@ -328,6 +329,9 @@ class Events:
         observed = versions.with_versions(observed, world.stored_templates(ref))
         fleet = world.spec_of(ref)
         assert fleet is not None
+        if fleet.migration:
+            old_set = old_sets.read(world.region.world, fleet.migration.source, traffic=True)
+            observed = replace(observed, old_set=old_set, old_set_error="")
         return observe_context(fleet, observed, Memory(), observed.observed_at)
 
     def _member(self, ref: ScaleSetRef, context: PlanningContext, name: str = "") -> Member | None:
