@@ -229,14 +229,16 @@ def large_edits_are_approved(
     # Without replicas a migration stops, so the edit removes no old VM.
     counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
     had = min(needed, *map(_in_place, counted))
-    if is_old_vm:
+    # An approved edit of autoscale lets the count fall, whatever smaller edit follows it.
+    is_on_its_way = approval_tokens.parse(moments[0].set_tags.get(tags.APPROVED)).since is not None
+    if is_old_vm or (fleet.pools[0].autoscale and is_on_its_way):
         had = min([had, *_last_approved(world.specs_of(change.ref), moments[0])])
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
 
 def _last_approved(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
-    """Yield the count whose approval was used last. A migration is on its way there, so a later edit begins at it."""
+    """Yield the count whose approval was used last. The fleet is on its way there, so a later edit begins at it."""
     latest = approval_tokens.parse(moment.set_tags.get(tags.APPROVED)).tokens[:1]
     for spec in specs:
         if any(approval_tokens.is_token_of(spec, token) for token in latest):
