@@ -17,6 +17,7 @@ from controller.core.disruption.work import (
     is_under_way,
     needs_substitute,
 )
+from controller.core.gate.ledger import open_ledger
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
@@ -59,6 +60,22 @@ def _is_marked(context: PlanningContext, pool: Pool) -> bool:
         context.pools.get(name) is pool and needs_substitute(context, record.reason, record.action)
         for name, record in context.disruption_records.items()
         if not record.waits
+    )
+
+
+def _is_missed_by_majority(context: PlanningContext, member: Member) -> bool:
+    """Whether a voter stays in doubt, and the group cannot spare a marked VM without it."""
+    if not (context.fleet.quorum and context.availability[member.name].is_overdue(context.now)):
+        return False
+    active, records = context.by_phase.active, context.disruption_records
+    voters = open_ledger(context, active).voting_group
+    if voters is None or any(context.availability[vm.name].is_starting for vm in active):
+        return False
+    is_drained = context.fleet.drain is not None
+    return any(
+        voters.shortage(vm, stays=is_drained or record.action is not Action.REPLACE)
+        for vm in active
+        if vm.name != member.name and (record := records.get(vm.name)) and not record.waits
     )
 
 
@@ -143,6 +160,10 @@ class RemainingBudget:
             obstacle = self._begin(one, pool)
         if obstacle is None and not is_free:
             self._places(one, work).subtract((pool, None))
+            if self._takes_surge(one, pool):
+                # The other work loses its record. Its additional VM stays, and stands in for this one.
+                self._surplus.subtract(self._substitutes)
+                self._substitutes.clear()
             if self._may_have_served(one, work) and self._is_down(one):
                 # It may be down because of the work on it, so it uses a place of each kind.
                 self._left_for_down.subtract((pool, None))
@@ -183,7 +204,7 @@ class RemainingBudget:
             left = self._left + self._closed
             return None if left[pool] and left[None] else _FULL
         places = self._places(one, work)
-        if not self._is_down(one) and self._lacks_surge(one, pool):
+        if self._lacks_surge(one, pool) and not self._takes_surge(one, pool):
             return NO_SURGE
         return _FULL if min(places[pool], places[None]) <= 0 else None
 
@@ -191,7 +212,12 @@ class RemainingBudget:
         """Whether other pools have all additional VMs. Their work must keep its place, or neither would ever end."""
         if self._substitutes[pool] or not needs_substitute(self._context, one.reason, one.action):
             return False
-        return not self._of_fleet.missing and self._substitutes.total() >= self._of_fleet.surge
+        is_used_up = self._substitutes.total() >= self._of_fleet.surge
+        return is_used_up and not (self._of_fleet.missing or self._is_down(one))
+
+    def _takes_surge(self, one: Candidate, pool: str) -> bool:
+        """Whether the work that has the additional VM gives way, because it waits for the vote of this VM."""
+        return _is_missed_by_majority(self._context, one.member) and self._lacks_surge(one, pool)
 
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:
         context = self._context

@@ -161,6 +161,23 @@ def test_surge_passes_to_a_silent_vm() -> None:
     assert web.names("delete") == [by_pool["front"], by_pool["back"]]
 
 
+def test_silent_voter_gets_the_surge() -> None:
+    """A restart that the majority refuses leaves the surge to a silent voter of another pool, whose vote it waits for."""
+    web = RunningFleet(
+        **pools(front=2, back=1), quorum={}, update=quick(maxSurge=2, maxUnavailable=0)
+    )
+    web.missing = 1
+    web.skip(A_DAY)
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.sent("create"))
+    (marked,) = web.disruption_records
+    pool = web.vms[marked].tags[tags.POOL]
+    silent = min(name for name, found in web.vms.items() if found.tags[tags.POOL] != pool)
+    set_health(web, silent, Health.UNKNOWN)
+    web.until(lambda: web.sent("restart"), 40)
+    assert web.names("restart") == [silent]
+
+
 def test_leftover_vm_uses_the_surge() -> None:
     """While the additional VM of a restart in one pool is being drained, another pool gets none."""
     web = RunningFleet(**pools(a=1, b=1), update=quick(maxSurge=1), drain=DRAIN)
