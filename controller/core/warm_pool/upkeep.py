@@ -136,9 +136,10 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
 
 
 def _lacks_serving_vms(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
+    """Whether fewer VMs than wanted may serve, in a pool or in the fleet: the floor of a scale-in."""
     context = warm_draft.context
-    members = context.members_of(pool, warm_draft.draft.remaining)
-    return sum(context.serving[vm.name] is not Answer.NO for vm in members) < pool.count
+    serving = [vm for vm in warm_draft.draft.remaining if context.serving[vm.name] is not Answer.NO]
+    return len(context.members_of(pool, serving)) < pool.count or len(serving) < context.fleet.count
 
 
 def _let_serve(warm_draft: WarmPoolDraft, member: Member) -> None:

@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from controller.core.protection import large_removal
 from controller.spec.values import Action
-from providers.simulated.world.scenario import CreationFault, CreationOutcome
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    CreationFault,
+    CreationOutcome,
+)
 from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, fleet_of
@@ -108,3 +116,24 @@ def test_no_schedule_raises_the_count() -> None:
     night = {"name": "night", "from": "19:00", "until": "07:00", "running": 0}
     with pytest.raises(AssertionError, match="schedules with `running` only limit the count"):
         fleet_of(autoscale=rules(night) | {"minReplicas": 0}, scaleIn=KEEP)
+
+
+def scaled_pools(**counts: int) -> dict[str, Any]:
+    """The fields of a spec with pools whose ``autoscale`` allows only these counts."""
+    spec = pools(**counts)
+    for pool in spec["pools"]:
+        pool["autoscale"] = dict.fromkeys(("minReplicas", "maxReplicas"), pool.pop("replicas"))
+    return spec
+
+
+def test_repeated_deallocation_keeps_the_floor() -> None:
+    """A deallocation that has failed is repeated only when the VMs that another pool has come to lack are there."""
+    web = ScalingFleet(**scaled_pools(a=2, b=1), scaleIn=KEEP)
+    web.run(20)
+    web.edit(**scaled_pools(a=1, b=1))
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.OUTCOME_UNKNOWN, times=99),))
+    web.until(lambda: web.plan.operations, 5)
+    web.scenario(failures=())
+    web.edit(**scaled_pools(a=1, b=3))
+    web.converge()
+    assert [request.serving for request in web.sent("deallocate")] == [4]
