@@ -53,7 +53,7 @@ def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None
         victims = context.members_of(pool, (one for one in draft.deleted if one.name in chosen))
         for member in [one for one in victims if _is_reusable(context, pool, one)][:lacking]:
             why = "it is no longer needed, and the warm pool lacks a VM"
-            warm_draft.deallocate(member, why, was_drained=context.fleet.drain is not None)
+            warm_draft.deallocate(member, why, was_drained=_was_drained(context, member))
             kept.add(member.name)
     kept |= _expected(warm_draft, deleted, chosen)
     draft.disruptions = [
@@ -92,13 +92,21 @@ def _lacking(warm_draft: WarmPoolDraft, pool: Pool, deleted: Collection[Member])
 
 def _keep_disks(warm_draft: WarmPoolDraft, chosen: Collection[str]) -> None:
     """Deallocate all VMs of a scale-in that ``scaleIn.remove`` does not name. It has chosen only those for which that is possible."""
-    fleet, draft = warm_draft.context.fleet, warm_draft.draft
+    context, draft = warm_draft.context, warm_draft.draft
     kept = {
-        one.name: one for one in draft.deleted if one.name in chosen and not is_named(fleet, one)
+        one.name: one
+        for one in draft.deleted
+        if one.name in chosen and not is_named(context.fleet, one)
     }
     for member in kept.values():
         why = "it is no longer needed, and keeps its disks"
-        warm_draft.deallocate(member, why, was_drained=fleet.drain is not None, is_kept=True)
+        warm_draft.deallocate(member, why, was_drained=_was_drained(context, member), is_kept=True)
+
+
+def _was_drained(context: PlanningContext, member: Member) -> bool:
+    """Whether a victim needs its traffic back at its next start. A command or an earlier spec may have drained it, too."""
+    record = context.disruption_records.get(member.name)
+    return context.fleet.drain is not None or (record is not None and record.has_no_traffic)
 
 
 def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:

@@ -137,3 +137,16 @@ def test_repeated_deallocation_keeps_the_floor() -> None:
     web.edit(**scaled_pools(a=1, b=3))
     web.converge()
     assert [request.serving for request in web.sent("deallocate")] == [4]
+
+
+def test_drain_is_undone_in_the_morning() -> None:
+    """A VM that is deallocated before its drain is undone gets its traffic back at its start, also without ``drain``."""
+    web = ScalingFleet(autoscale=rules(), scaleIn=KEEP, drain={"timeoutMinutes": 10})
+    web.run(20)
+    web.edit(autoscale=rules({"name": "day", "from": "00:00", "until": "24:00", "running": 0}))
+    web.until(lambda: web.sent("drain"), 10)
+    web.edit(drain=None)
+    web.until(lambda: web.deallocated == ALL and web.last.converged, 20)
+    web.edit(autoscale=rules())
+    web.converge()
+    assert web.serving == ALL
