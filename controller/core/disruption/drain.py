@@ -74,6 +74,12 @@ def is_needed(context: PlanningContext, member: Member) -> bool:
     return context.fleet.drain is not None and not is_off(member.instance, context.now)
 
 
+def may_have_connections(context: PlanningContext, member: Member) -> bool:
+    """Whether a backend pool sends a VM new connections, or cannot show that it does not."""
+    pools = _pools(context, member, enabled=False)
+    return bool(pools.to_change or pools.unread or pools.refused)
+
+
 def draining(
     context: PlanningContext, one: Candidate, record: DisruptionRecord
 ) -> tuple[DisruptionRecord, DrainState]:

@@ -149,7 +149,11 @@ class _Drainer:
             return _ONE_VOTER
         pool = context.pools.get(one.member.name)
         is_short = None in self._short or (pool is not None and pool.name in self._short)
-        is_out = before is not None and before.drained_at is not None and not before.is_provisional
+        has_begun = (
+            before is not None and before.drained_at is not None and not before.is_provisional
+        )
+        # The time of a drain also runs while a backend pool refuses to take part.
+        is_out = has_begun and not drain.may_have_connections(context, one.member)
         if is_short and not is_out and context.health[one.member.name] is not Answer.NO:
             return _RETURNING
         length = (

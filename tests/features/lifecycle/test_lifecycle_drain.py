@@ -216,6 +216,23 @@ def test_unreadable_pool_undoes_no_drain(*, had_right: bool) -> None:
     assert len(web.serving) == 3
 
 
+def test_refused_drain_waits_for_returning_vms() -> None:
+    """A VM that has kept its connections in a drain loses them only when the VMs that are needed again have theirs."""
+    web = RunningFleet(replicas=6, drain={"timeoutMinutes": 30})
+    web.edit(replicas=4)
+    web.until(lambda: web.sent("drain"))
+    drained = web.names("drain")
+    web.scenario(backend_pools=(PoolFault(PoolProblem.WRITE_FORBIDDEN),))
+    web.edit(replicas=3)
+    web.run(4)
+    (refused,) = web.disruption_records.keys() - drained
+    web.scenario(backend_pools=())
+    web.edit(replicas=5, scaleIn={"remove": [refused]})
+    web.new_process()
+    web.converge()
+    assert (web.names("delete"), len(web.serving)) == ([refused], 5)
+
+
 @pytest.mark.slow
 def test_denied_hour_on_clock_change() -> None:
     """L21: on the night when Berlin's clocks go back, a rollout waits through both of the denied hours."""
