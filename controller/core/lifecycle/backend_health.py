@@ -201,8 +201,13 @@ def after_read(
         elif name in before.up_at and timedelta() <= now - before.up_at[name] <= _STILL_UP:
             up[name] = before.up_at[name]
     unreached = _unreached(_serving(observed, roles[_Role.ABANDONED]), before, pools, working)
-    # A drain hides the probe, so such a VM is judged as before, or like the others with its template.
-    drained = roles[_Role.ABANDONED_DRAINED].keys()
+    # A drain hides the probe, so such a VM is judged as before, or like the others with its template. One that passes it still
+    # has its connections.
+    drained = {
+        name
+        for name, ids in roles[_Role.ABANDONED_DRAINED].items()
+        if not _passes(name, ids, pools)
+    }
     unreached |= drained & (before.unreached | _with_template_of(observed, unreached))
     unreached |= _unreached_on_way_back(fleet, observed, before, pools)
     unread = (key for key, one in pools.items() if one.healthy is None)
@@ -232,6 +237,10 @@ def _failed(name: str, ids: list[str], pools: Mapping[str, PoolHealth]) -> set[s
     return {key for key, healthy in answers.items() if healthy is not None and name not in healthy}
 
 
+def _passes(name: str, ids: list[str], pools: Mapping[str, PoolHealth]) -> bool:
+    return not (_failed(name, ids, pools) or _is_unread(ids, pools))
+
+
 def _unreached(
     abandoned: Mapping[str, list[str]],
     before: CompanionMemory,
@@ -254,11 +263,15 @@ def _unreached_on_way_back(
     """Return the VMs that fail a probe which others pass. The way back deletes them first, but no more VMs than otherwise."""
     every = _serving(observed, _migrating(fleet, observed, Direction.BACK))
     undrained, known = _undrained(observed, every), {*before.unreached, *before.down_since}
+
+    def is_hidden(name: str, ids: list[str]) -> bool:
+        return _is_unread(ids, pools) if name in undrained else not _passes(name, ids, pools)
+
     return {
         name
         for name, ids in every.items()
         if (name in undrained and any(pools[key].healthy for key in _failed(name, ids, pools)))
-        or (name in known and (name not in undrained or _is_unread(ids, pools)))
+        or (name in known and is_hidden(name, ids))
     }
 
 

@@ -124,3 +124,15 @@ def test_held_unreachable_vm_is_reported() -> None:
     fleet.web.edit(template=fleet.make(THIRD))
     fleet.web.until(lambda: fleet.web.stalled, 20)
     assert f"{name} fails the probe of its backend pool, and cannot be replaced" in fleet.web.said
+
+
+def test_recovered_vm_keeps_its_connections() -> None:
+    """A VM that passes the probe again after its drain was only recorded is not drained below the floor."""
+    web = Abandoned("plain", 1, drain={"timeoutMinutes": 2}).web
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.edit(replicas=4)
+    web.command("undo")
+    web.until(lambda: (record := web.disruption_records.get(vm(4))) and record.drained_at, 10)
+    web.scenario(failed_probes=())
+    web.one_pass()
+    assert vm(4) in web.serving
