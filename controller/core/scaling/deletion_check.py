@@ -118,6 +118,25 @@ def confirm_victims(
     return ConfirmedVictims(tuple(name for name in names if name not in kept), kept)
 
 
+def recovered(plan: Plan, observed: Observed, fresh: Observed) -> frozenset[str]:
+    """Return the victims that may serve now, and did not when the plan was made. No floor was checked for them."""
+    counted = {
+        victim.instance
+        for step in plan.deletes
+        if step.reason in _DEPEND_ON_COUNT
+        for victim in step.victims
+    }
+
+    def answers(seen: Observed) -> dict[str, Answer]:
+        victims = (vm for vm in seen.members if vm.name in counted)
+        return {vm.name: serves(vm.instance, seen.observed_at) for vm in victims}
+
+    before, now = answers(observed), answers(fresh)
+    return frozenset(
+        name for name in now if before.get(name) is Answer.NO and now[name] is not Answer.NO
+    )
+
+
 def _why_still_kept(fresh: Observed, name: str, now: datetime) -> str:
     entry = read_entries(fresh).get(str(serials.serial_of(name)))
     is_due = entry is not None and not entry.is_draining and entry.until <= now

@@ -243,11 +243,13 @@ def _refusal(work: ExecutionContext, fresh: Observed, name: str) -> str:
 def _confirm(
     work: ExecutionContext, fresh: Observed, names: Sequence[str]
 ) -> deletion_check.ConfirmedVictims:
-    """Check which VMs may still be deleted. Those whose replacement was withdrawn meanwhile stay."""
+    """Check which VMs may still be deleted. Those stay that have begun to serve meanwhile, or whose replacement was withdrawn."""
+    recovered = deletion_check.recovered(work.plan, work.observed, fresh)
     withdrawn = disruption_records.withdrawn(work.plan, fresh)
-    left = [name for name in names if name not in withdrawn]
-    verdict = deletion_check.confirm_victims(work.fleet, work.plan, fresh, left, work.clock.now)
-    why = dict.fromkeys(
-        (name for name in names if name in withdrawn), "its replacement was withdrawn"
+    spared = dict.fromkeys(recovered, "it may serve now") | dict.fromkeys(
+        withdrawn, "its replacement was withdrawn"
     )
+    left = [name for name in names if name not in spared]
+    verdict = deletion_check.confirm_victims(work.fleet, work.plan, fresh, left, work.clock.now)
+    why = {name: spared[name] for name in names if name in spared}
     return replace(verdict, kept={**verdict.kept, **why})

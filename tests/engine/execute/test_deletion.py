@@ -125,6 +125,20 @@ def test_late_lock_keeps_its_vm() -> None:
     assert spared in live_members(provider.region, REF)
 
 
+def test_recovered_victim_is_kept() -> None:
+    """A VM that was chosen because it did not serve stays if it starts between plan and request."""
+    provider = converged_provider(web(3))
+    for name in ("web-000001", "web-000002"):
+        provider.region.operate(REF, name, PowerOperation.POWER_OFF)
+    provider.region.clock.advance(A_WHILE)
+    (victim,) = selected_victims(web(2), provider)
+    starting = before_the_request(
+        provider, lambda: provider.region.operate(REF, victim, PowerOperation.START)
+    )
+    report = run(run_pass(web(2), starting, provider.region.clock))
+    assert f"delete {victim} ." in summarize(report.outcomes)
+
+
 def test_withdrawn_replacement_keeps_its_vm() -> None:
     """If the request to replace a VM is withdrawn between plan and request, the VM stays."""
     provider, fleet = converged_provider(web(6)), web(6)
