@@ -91,7 +91,11 @@ class Situation:
         checker, now = self.world.checker, self.now
         records = now.disruption_records
         asked = {name for name, action in checker.asked if action is Action.DRAIN}
-        drained = {name for name in asked & records.keys() if records[name].is_by_person}
+        # A later request for the VM does not end the drain: only ``--cancel`` does.
+        lasting = {
+            name for name, record in records.items() if record.is_by_person or record.stays_drained
+        }
+        drained = asked & lasting
         stopped = checker.stopped.keys() & now.vms.keys()
         return drained | {name for name in stopped if now.vms[name].life.phase in _OFF}
 
