@@ -32,26 +32,36 @@ MAX_TAGS_PER_PASS = 50
 
 
 def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
-    """Add a step for each VM that stays and whose tag does not name its pool."""
+    """Add a step for each VM that stays and whose tags do not name its pool, or name a former one that exists again."""
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
     steps: list[Tag] = []
     with_role = context.observed.with_role
     followed = {member.pool for member in with_role} | _with_several_templates(context)
+    present = {pool.name for pool in context.fleet.pools}
     for member in (*context.by_phase.active, *context.by_phase.failed, *with_role):
         pool = context.pool_of(member)
-        if pool is None or (member.pool or "") == pool.name or member.name in deleted:
+        if pool is None or member.name in deleted:
+            continue
+        # The VMs of a new pool with an old name must not follow those of the old one when it is removed.
+        found = member.instance.tags
+        is_reused = FORMER_POOL in found and found[FORMER_POOL] in present
+        is_moved = (member.pool or "") != pool.name
+        if not (is_reused or is_moved):
             continue
         if read_only_lock(context.fleet.ref.instance_id(member.name), context.observed.locks):
             continue
-        why = (
-            f"it counts towards pool {pool.name} from now on"
-            if pool.name
-            else "the fleet has no pools any more"
-        )
-        tags = {POOL: pool.name or None}
-        # VMs with a role or another template that get their tag in a later pass must still find where this one has gone.
-        if member.pool and member.pool in followed and len(member.instance.tags) < TAG_LIMIT:
-            tags[FORMER_POOL] = member.pool
+        tags: dict[str, str | None] = {FORMER_POOL: None} if is_reused else {}
+        why = "the name of its former pool is in use again"
+        if is_moved:
+            why = (
+                f"it counts towards pool {pool.name} from now on"
+                if pool.name
+                else "the fleet has no pools any more"
+            )
+            tags[POOL] = pool.name or None
+            # VMs with a role or another template that get their tag in a later pass must still find where this one has gone.
+            if member.pool and member.pool in followed and len(found) < TAG_LIMIT:
+                tags[FORMER_POOL] = member.pool
         steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
     draft.add_steps(steps[:MAX_TAGS_PER_PASS])
 

@@ -441,3 +441,19 @@ def test_return_to_a_bad_template_fails() -> None:
         web.edit(image)
         web.one_pass()
     web.until(lambda: web.rollout.state == "Paused", 30)
+
+
+def test_reused_pool_name_is_no_renaming() -> None:
+    """The VMs of a removed pool wait for an approval, although an earlier pool of its name was renamed."""
+    web = RunningFleet(**pools(blue=1))
+    web.edit(**pools(NEW, blue=2))
+    web.until(lambda: len(web.serving) == 2)
+    web.edit(**pools(NEW, front=2))
+    web.run(3)
+    both = [*pools(NEW, front=2)["pools"], *pools("9.0.0", blue=2)["pools"]]
+    web.edit(pools=both, update=quick(maxSurge=3))
+    web.until(lambda: len(web.serving) == 4)
+    web.edit(**pools("3.0.0", front=4))
+    web.run(3)
+    assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (3, 4)} == {"blue"}
+    assert web.plan.awaits_approval
