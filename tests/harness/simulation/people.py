@@ -122,7 +122,8 @@ class People:
             if needs_template:
                 world.events.correct_template(ref)
             # No template helps a quorum above its cost limit, whose rollouts wait.
-            may_need_room = obstacle == "CostLimit" or not needs_template
+            is_quorum = bool(world.desired[ref.name].traits.quorum)
+            may_need_room = (is_quorum and obstacle == "CostLimit") or not needs_template
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
         self.approve_specs()
