@@ -126,8 +126,8 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     fleet, stored = context.fleet, read_progress(context.observed)
     found = {one.key: one for one in entries}
     kept: set[str] = set()
-    if fleet.update.rolling and context.by_phase.outside:
-        kept = {key_of_pool(vm.pool or "") for vm in context.by_phase.outside}
+    if fleet.update.rolling and (staying := _in_removed_pools(context)):
+        kept = {key_of_pool(vm.pool or "") for vm in staying}
         # A new pool that wants no VM yet may be the renamed one. It takes that entry when its VMs join it.
         empty = {key_of_pool(pool.name) for pool in fleet.pools if not pool.count} - stored.keys()
         found = {
@@ -141,6 +141,13 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
     others = (one for key, one in stored.items() if key in kept - found.keys())
     return format_progress((*found.values(), *others))
+
+
+def _in_removed_pools(context: PlanningContext) -> list[Member]:
+    """Return the VMs that keep the tag of a pool which the spec no longer has: they fit no other, or their slots cannot move."""
+    present = {pool.name for pool in context.fleet.pools}
+    with_slots = context.observed.managed if context.fleet.identity else ()
+    return [*context.by_phase.outside, *(vm for vm in with_slots if (vm.pool or "") not in present)]
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -1,0 +1,37 @@
+"""Rollouts that end, or stop with a reason, although people or lost records get in their way."""
+
+from __future__ import annotations
+
+import pytest
+
+from providers.base import InstanceRequest, Priority
+from tests.harness.running_fleet import (
+    IMAGE,
+    NEW,
+    SIZES,
+    RunningFleet,
+    pools,
+    quick,
+)
+
+pytestmark = pytest.mark.slow
+
+
+def create_foreign(web: RunningFleet, name: str, zone: str) -> None:
+    """Create a VM with an image that no template has."""
+    document = {"storageProfile": {"imageReference": {**IMAGE, "version": "0.9.0"}}}
+    request = InstanceRequest(name, zone, None, SIZES[0], Priority.REGULAR, {}, document)
+    web.region.create(web.fleet.ref, request)
+    web.skip(5)
+
+
+def test_slots_keep_record_of_removed_pool() -> None:
+    """If a pool with slots is removed by mistake and comes back with an edit, that edit is rolled out."""
+    web = RunningFleet(identity={"keep": ["address"]}, update=quick(0), **pools(a=0, b=1))
+    web.missing = 1
+    web.edit(**pools(a=1))
+    web.run(3)
+    assert web.stalled == "IdentityMismatch"
+    web.edit(**pools(NEW, a=0, b=1))
+    web.run(30)
+    assert web.images == {NEW: 1}
