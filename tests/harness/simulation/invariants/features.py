@@ -228,7 +228,8 @@ def large_edits_are_approved(
         needed = sum(world.workload.need(change.ref, pool.name) for pool in fleet.pools)
     # Without replicas a migration stops, so the edit removes no old VM.
     counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
-    had = min(needed, *map(_in_place, counted))
+    added = _added_by_overrides(truth, fleet, moments[0])
+    had = min(needed, *(_in_place(moment, added) for moment in counted))
     # An approved edit of autoscale lets the count fall, whatever smaller edit follows it.
     is_on_its_way = approval_tokens.parse(moments[0].set_tags.get(tags.APPROVED)).since is not None
     if is_old_vm or (fleet.pools[0].autoscale and is_on_its_way):
@@ -271,11 +272,22 @@ def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool
     return place > max(_left_by_edit(pool), in_force)
 
 
-def _in_place(moment: Moment) -> int:
+def _added_by_overrides(truth: DisruptionChecker, fleet: Fleet, moment: Moment) -> set[str]:
+    """Return the VMs that an override has added after the edit of ``replicas``. Its end removes them, not the edit."""
+    return {
+        name
+        for name, vm in moment.members.items()
+        if (pool := pool_of(fleet, vm)) and not pool.autoscale and tags.REPLACES not in vm.tags
+        for asked in truth.world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
+        if asked.replicas in {None, pool.replicas} and asked.since <= vm.created_at <= asked.until
+    }
+
+
+def _in_place(moment: Moment, added: set[str]) -> int:
     """Count the working VMs that are in nobody else's place. A new VM of a migration is in that of an old one."""
     records = moment.disruption_records.items()
     replaced = {name for name, record in records if record.reason is not Reason.SCALE_IN}
-    own = moment.proven - moment.roles.keys() - replaced
+    own = moment.proven - moment.roles.keys() - replaced - added
     return max(len(own), sum(moment.old_vms.values()))
 
 
