@@ -84,12 +84,30 @@ def _is_current(context: PlanningContext, pool: Pool, member: Member) -> bool:
         context.decisions.sources.get(pool.name),
         advance.advance(context).get(pool.name),
     )
+    if progress and _fits_without_rollout(context, pool, progress, member):
+        return True
     if source is None or source.allowed is None:
         return not members.is_outdated(pool, member, progress.oldest if progress else 0)
     if source.earlier is None:
         # The proven template is unknown, so only one that has failed or waits is ruled out.
         return not (sources.missing_template(context, pool) and members.is_updated(pool, member))
     return not members.is_outdated(source.earlier, member)
+
+
+def _fits_without_rollout(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether no rollout changes the outdated VMs of a pool, and this one is like these or like the spec.
+
+    A process that knows the earlier template creates VMs from it, and any other from the spec. Neither may discard those of the other.
+    """
+    if progress.state is not State.IDLE or not progress.has_earlier:
+        return False
+    staying = {
+        (vm.fingerprint, vm.instance.size) for vm in members.outdated(context, pool, progress)
+    }
+    is_alike = (member.fingerprint, member.instance.size) in staying
+    return is_alike or (bool(staying) and members.is_updated(pool, member))
 
 
 def broken_since(context: PlanningContext, pool: Pool, member: Member) -> datetime | None:
@@ -117,10 +135,13 @@ def waits_for_rollout(context: PlanningContext) -> bool:
 
 
 def _is_empty(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a pool has no VMs to roll out to, and all new ones get the template of the spec. Its rollout lasts until a scale-out."""
+    """Whether a pool has no VMs to roll out to, and the template of new ones will not change by itself.
+
+    Its rollout lasts until a scale-out, or until a person ends its pause.
+    """
     source = context.decisions.sources.get(pool.name)
     has_place = pool.count and not members.has_no_place(context, pool, progress)
-    if has_place or source is None or source.allowed is not None:
+    if has_place or source is None or (source.allowed is not None and not progress.pause):
         return False
     warm = (one for one in context.observed.warm if context.pool_of(one) is pool)
     return not any(is_kept(context, one) for one in warm)

@@ -11,12 +11,14 @@ import pytest
 from controller.core.cost.estimate import with_cost
 from controller.core.model import tags
 from controller.core.model.prices import PricedVm, Prices
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.services import Services
 from controller.formats.views.cost import cost_entry, cost_sentences
 from providers.base import PowerOperation, PowerState, Priority
 from providers.middleware import Middleware
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.builders import NOW
-from tests.harness.running_fleet import NEW, vm
+from tests.harness.running_fleet import NEW, OLD, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
@@ -191,3 +193,30 @@ def test_repeated_deallocation_keeps_the_floor() -> None:
     assert (web.sent("delete", "deallocate"), web.stalled) == ([], "InstancesStopped")
     web.by_hand(vm(1), PowerOperation.START)
     web.until(lambda: web.names("deallocate") == [vm(4)], minutes=5)
+
+
+def test_processes_accept_each_others_warm_vms() -> None:
+    """Without a rollout, processes with and without the earlier template do not discard the warm VMs of each other."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3), update=quick())
+    knowing = web.services
+    web.edit(NEW)
+    web.write_tags({})
+    web.run(2)
+    assert web.rollout.state == "Idle"
+    web.edit(autoscale=autoscale(least=3, warm={"members": 1}))
+    for services in (Services(web.hooks, MemoryTemplateStore()), knowing) * 2:
+        web.services = services
+        web.new_process()
+        web.run(8)
+    assert (web.names("create"), web.sent("delete")) == ([vm(4)], [])
+
+
+def test_paused_empty_pool_is_refilled() -> None:
+    """The paused rollout of a pool without VMs does not keep the warm pool empty for good."""
+    web = ScalingFleet(0, autoscale=autoscale(least=0), update=quick())
+    web.edit(NEW)
+    web.run(2)
+    web.command("pause")
+    web.edit(autoscale=autoscale(least=0, warm={"members": 1}))
+    web.until(lambda: web.deallocated, 20)
+    assert web.region.vm(vm(1)).image_version == OLD
