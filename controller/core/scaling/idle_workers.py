@@ -8,15 +8,18 @@ the drain count for the removal. A VM without a current value is never idle.
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
+from controller.core.context.planning_context import once_per_context
 from controller.core.model.availability import Answer, is_degraded_since_creation, is_off
 from controller.core.model.metric_samples import MAX_AHEAD
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.scaling import substitutes
 from controller.core.warm_pool import record as warm_pool
 from providers.base import PowerState
 
@@ -45,7 +48,7 @@ class OnlyIdle:
             return None
         # Where no other VM could go instead, a busy one is closed at once: it might get one job after the other.
         is_named = warm_pool.is_named(context.fleet, member)
-        is_certain = is_named or not context.pools[member.name].count
+        is_certain = is_named or member.name in _surely_surplus(context)
         if is_certain and _current(context, member):
             return None
         return _objection(context, member, None)
@@ -54,6 +57,20 @@ class OnlyIdle:
         """Return the same rule: it does not depend on other deletions."""
         del member
         return self
+
+
+@once_per_context
+def _surely_surplus(context: PlanningContext) -> set[str]:
+    """Return the VMs of the pools that leave a scale-in no choice: they want none, or keep all but their substitutes."""
+    apart = {*context.decisions.replacing, *context.lost}
+    counted = [vm for vm in context.by_phase.active if vm.name not in apart]
+    kept = {name for guard in substitutes.guards(context, counted) for name in guard.kept}
+    staying = Counter(context.pools[name].name for name in kept)
+    return {
+        name
+        for name, pool in context.pools.items()
+        if name not in kept and staying[pool.name] >= pool.count
+    }
 
 
 def scale_in_rule(context: PlanningContext) -> OnlyIdle | None:

@@ -169,14 +169,25 @@ def quality_of(selection: VictimSelection, member: Member) -> Quality:
 def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
     """Return how many Regular VMs may be deleted, so that ``baseRegular`` of them remain. Empty without a limit.
 
-    VMs that do not serve, or are deleted by name, may always be deleted.
+    VMs that do not serve, or are deleted by name, may always be deleted. So may those that were created for another one, if
+    they are the whole surplus: no other VM goes in their place.
     """
     spot = selection.pool.spot
     if spot is None:
         return {}
     regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
     above_base = len(regular) - min(spot.base_regular, selection.pool.count)
-    exempt = sum(preference_of(selection, one).tier < Tier.OUTSIDE for one in regular)
+    added = {
+        one.name
+        for one in selection.members
+        if one.instance.tags.get(REPLACES) in selection.by_name
+    }
+    are_whole_surplus = len(selection.members) - len(added) == selection.pool.count
+    exempt = sum(
+        preference_of(selection, one).tier < Tier.OUTSIDE
+        or (are_whole_surplus and one.name in added)
+        for one in regular
+    )
     return {Priority.REGULAR: max(0, above_base, exempt)}
 
 

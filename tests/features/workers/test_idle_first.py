@@ -15,7 +15,7 @@ from controller.core.model.steps import Delete, Victim
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.disruption_rows import changed_in_place, disruption_rows
 from providers.base import PowerOperation
-from tests.harness.running_fleet import vm
+from tests.harness.running_fleet import quick, vm
 from tests.harness.scaling_fleet import autoscale
 from tests.harness.thorough import one_in
 from tests.harness.worker_fleet import WorkerFleet
@@ -224,3 +224,14 @@ def test_no_stall_while_another_vm_goes() -> None:
     web.until(lambda: web.stalled or web.sent("delete"))
     assert web.stalled is None
     web.until(lambda: web.stalled == "IdleUnknown", 10)
+
+
+def test_busy_substitute_is_closed() -> None:
+    """The substitute of a restart is closed although it is never idle, because no other VM may go, and it ends its job."""
+    web = WorkerFleet(update=quick())
+    web.jobs = {vm(4): 1}
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: vm(4) in web.closed, 40)
+    web.jobs = {}
+    web.converge()
+    assert web.names("delete") == [vm(4)]
