@@ -53,11 +53,9 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     """Return why a VM is not replaced: its successor is, or would be, where it weakens a promise."""
     if not is_bound(context, member, reason):
         return None
-    (pool, origin), counts = _place(context, member), _lasting(context)
-    if successor := _successors(context).get(member.name):
-        target = context.topology.domain_of(successor)
-        before = moved(counts, pool, target, origin)
-        promise = _promises(context).broken_by_move(before, pool, origin, target)
+    pool, origin = _place(context, member)
+    if member.name in _successors(context):
+        promise = _weakened_by_successors(context).get(member.name)
         return refusal(context.topology, origin, promise, None) if promise else None
     if context.health[member.name] is not Answer.YES and _surplus(
         context, context.pools[member.name]
@@ -67,6 +65,24 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         (obstacle, pool, origin),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+@once_per_context
+def _weakened_by_successors(context: PlanningContext) -> Mapping[str, str]:
+    """Return the promise that the successor of a VM would weaken, by the name of that VM.
+
+    A VM that is kept counts in its own place for the next ones. Otherwise two of which only one may go would keep each other.
+    """
+    counts, found = _lasting(context), dict[str, str]()
+    for member in reversed(context.by_phase.active):
+        if successor := _successors(context).get(member.name):
+            (pool, origin), target = _place(context, member), context.topology.domain_of(successor)
+            before = moved(counts, pool, target, origin)
+            if promise := _promises(context).broken_by_move(before, pool, origin, target):
+                found[member.name] = promise
+                if is_bound(context, member, context.disruption_records[member.name].reason):
+                    counts = before
+    return found
 
 
 def obstacle_to_deletion(

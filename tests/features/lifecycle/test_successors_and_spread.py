@@ -1,0 +1,32 @@
+"""Stories about successors that the spread or the Spot mix could keep beside their VMs for good."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.features.lifecycle.test_promises import Web
+from tests.harness.running_fleet import NEW, pools, quick, vm
+
+pytestmark = pytest.mark.slow
+
+
+def test_one_of_two_moves_goes_on() -> None:
+    """If the helpers of a restart become successors, and the spread allows only one of the moves, the rollout still ends."""
+    web = Web(**pools(a=2, b=1, c=2), update=quick(0, maxSurge="50%"), drain={"timeoutMinutes": 1})
+    web.fill("2")
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.serving) == 8)
+    web.edit(**pools(NEW, a=2, b=1, c=2))
+    web.fill()
+    web.converge()
+    assert web.images == {NEW: 5}
+
+
+def test_regular_successor_is_withdrawn() -> None:
+    """A successor that no rollout needs any more is deleted, also if it has become the only Regular VM."""
+    web = Web(replicas=2, spot={"baseRegular": 0}, update=quick(30))
+    web.edit(NEW, spot={"baseRegular": 1})
+    web.until(lambda: vm(3) in web.vms)
+    web.edit(update=None)
+    web.run(20)
+    assert (web.names("delete"), web.stalled) == ([vm(3)], None)
