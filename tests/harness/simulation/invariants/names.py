@@ -11,6 +11,9 @@ from tests.harness.crash import is_off
 from tests.harness.simulation.moments import first_name
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from providers.simulated.world.records import InstanceRecord
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.ground_truth import GroundTruth
 
@@ -21,7 +24,7 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
     VMs that were requested for a deleted scale set and arrive in a new one of the same name do not count, nor do failed
     creations and evicted VMs, which can be replaced before they are deleted, nor VMs that people have added or started
     again, nor one whose name was requested for two pools (docs/concepts/leases.md, "Late requests"). VMs with the former name of a
-    pool count only as far as it has places for them: the others are kept for an approval.
+    pool count only as far as it has places for them, and they may still join it: the others are kept for an approval.
     """
     recent = truth.world.now - LATE_REQUEST.total_seconds()
     sent = [one for one in truth.creations_sent.get(change.ref.id, []) if one[0] >= recent]
@@ -42,15 +45,26 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
         and one.name.lower() not in truth.by_people
         and truth.is_of_this_set(one.name.lower())
     ]
-    own = [
-        vm.name for vm in counted if vm.tags.get(tags.POOL) == change.request.tags.get(tags.POOL)
+    named = change.request.tags.get(tags.POOL)
+    own = [vm.name for vm in counted if vm.tags.get(tags.POOL) == named]
+    earlier = [
+        vm for vm in peers if vm.tags.get(tags.POOL) == named and vm.name not in change.names
     ]
+    counted = [vm for vm in counted if vm.name in own or _may_join(vm, earlier, change)]
     places = max(0, change.wanted.get(pool, 0) - len(set(own) - set(change.names)))
     active = min(len(counted), len(own) + places)
     if wanted is not None and active > wanted:
         truth.world.report(
             "I1", f"{change.names[0]} is VM {active} of {change.ref.name}: {wanted} wanted"
         )
+
+
+def _may_join(vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change) -> bool:
+    """Whether a renamed pool is new, or has the template of a VM or others from its former pool: docs/concepts/placement.md."""
+    templates = {one.tags.get(tags.TEMPLATE) for one in (*present, creation.request)}
+    has_neighbour = any(one.tags.get(tags.FORMER_POOL) == vm.tags.get(tags.POOL) for one in present)
+    is_free = not vm.tags.get(tags.POOL)
+    return is_free or not present or has_neighbour or vm.tags.get(tags.TEMPLATE) in templates
 
 
 def no_reused_names(truth: GroundTruth, change: Change) -> None:
