@@ -192,7 +192,8 @@ def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member
 def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
     memory = context.memory
-    was_refused = memory.lasting_wait and (memory.unavailable or memory.half_open)
+    has_refusal = memory.unavailable or memory.half_open
+    was_refused = memory.lasting_wait and has_refusal and _is_about_creation(plan)
     if not (was_refused or (memory.is_first_pass and _earlier_refusal(context, plan))):
         return False
     recently = context.now - PROGRESS_DEADLINE
@@ -205,6 +206,16 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     )
     in_flight = any(work.is_in_flight for work in plan.disruptions)
     return only_creates and not (has_new_vm or in_flight)
+
+
+def _is_about_creation(plan: Plan) -> bool:
+    """Whether a plan prepares a creation, makes one, or deletes one that has failed. Refusals are remembered for longer."""
+    needs_successor = any(
+        work.stage is Stage.MARKED and work.action is Action.REPLACE and not work.successor
+        for work in plan.disruptions
+    )
+    is_requested = plan.steps or plan.creating or plan.deleting or plan.undeleted_failures
+    return bool(needs_successor or is_requested or _retries(plan))
 
 
 def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:

@@ -6,9 +6,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.spot_notices import NoticeType
+from controller.spec.values import Action
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import (
     Call,
@@ -219,3 +220,22 @@ def test_job_hides_no_lack_of_capacity() -> None:
     web.scenario(capacity=(CapacityLimit(0),))
     web.edit(operations=[{"id": "restart", "do": "Restart", "members": [vm(1)]}])
     assert stall_before(web, lambda: web.minute > 90) == "Availability"
+
+
+def test_earlier_refusal_prolongs_no_stall() -> None:
+    """A stall ends when the missing VM is back, although a creation that nothing waits for was refused before."""
+    web = RunningFleet(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 2
+    web.scenario(capacity=(CapacityLimit(0, zone=({"1", "2", "3"} - set(web.zones)).pop()),))
+    web.edit(replicas=3)
+    web.converge()
+    web.skip(15)
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.ask(vm(2), action=Action.RESTART)
+    web.until(lambda: web.stalled == "Availability", 30)
+    web.by_hand(vm(1), PowerOperation.START)
+    web.skip(5)
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, ""))
+    web.ask(vm(1), vm(2), action=Action.RESTART)
+    web.one_pass()
+    assert (web.waits, web.stalled) == ({"Budget"}, None)
