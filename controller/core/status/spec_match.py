@@ -364,18 +364,22 @@ def will_change(plan: Plan) -> bool:
         return True
     if not (rollouts or any(map(_waits_for_person, plan.disruptions))):
         return True
-    # A paused rollout completes the replacements that have begun. One that is stuck does not.
     is_stuck = any(one.stuck for one in rollouts)
     return any(
-        _is_automatic(one)
-        and not (
-            one.waits
-            and one.waits.reason in _BEHIND_OTHERS
-            and (is_stuck or one.stage is Stage.PENDING)
-        )
+        _is_automatic(one) and not _stays_behind(one, is_stuck=is_stuck)
         for one in plan.disruptions
         if one.stage is not Stage.PENDING or one.reason is not Reason.DRIFTED
     )
+
+
+def _stays_behind(work: Disruption, *, is_stuck: bool) -> bool:
+    """Whether work waits for other work that has stopped.
+
+    A paused rollout completes the replacements that have begun, but takes no step. One that is stuck does neither.
+    """
+    if work.waits is None or work.waits.reason not in _BEHIND_OTHERS:
+        return False
+    return is_stuck or work.stage is Stage.PENDING or work.waits.reason is Prevented.ROLLOUT_STEP
 
 
 def _waits_for_person(work: Disruption) -> bool:

@@ -23,7 +23,7 @@ from providers.simulated.world.scenario import (
 from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.worker_fleet import WorkerFleet
 
 if TYPE_CHECKING:
@@ -239,3 +239,13 @@ def test_earlier_refusal_prolongs_no_stall() -> None:
     web.ask(vm(1), vm(2), action=Action.RESTART)
     web.one_pass()
     assert (web.waits, web.stalled) == ({"Budget"}, None)
+
+
+def test_pause_before_the_last_step() -> None:
+    """A paused rollout that keeps its last old VM until the steps have passed is no deadlock."""
+    web = RunningFleet(replicas=1, update=quick(5))
+    web.edit(NEW)
+    web.until(lambda: "RolloutStep" in web.waits)
+    web.command("pause")
+    assert stall_before(web, lambda: web.minute > 40) is None
+    assert web.images == {OLD: 1, NEW: 1}
