@@ -29,6 +29,7 @@ from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
 from controller.core.model.tags import UNAVAILABLE_SIZES
+from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
 from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
@@ -316,9 +317,13 @@ def _numbers(fleet: Fleet, observed: Observed, running: Running, plan: Plan) -> 
         words += [] if fleet.suspended else _rollouts(plan)
         yield Mismatch(NOT_AS_DESIRED, "; ".join(words), lasting)
     elif is_changing(plan):
-        rollout = "; ".join(_rollouts(plan)) or "changes are planned or in progress"
-        continues = will_change(plan)
-        yield Mismatch(NOT_AS_DESIRED if continues else OUTDATED, rollout, lasting=not continues)
+        words = _rollouts(plan) or [
+            f"{work.instance} {disruption_notes.describe(work, observed.observed_at)}"
+            for work in _forbidden_rest(plan)[:1]
+        ]
+        message = "; ".join(words) or "changes are planned or in progress"
+        continues = keeps_changing(plan)
+        yield Mismatch(NOT_AS_DESIRED if continues else OUTDATED, message, lasting=not continues)
 
 
 def _rollouts(plan: Plan) -> list[str]:
@@ -338,6 +343,21 @@ def is_changing(plan: Plan) -> bool:
         for one in plan.disruptions
     )
     return bool(is_rolling or is_disrupting or is_moving(plan))
+
+
+def keeps_changing(plan: Plan) -> bool:
+    """Whether changes are planned or in progress, and continue without a person."""
+    return is_changing(plan) and will_change(plan) and not _forbidden_rest(plan)
+
+
+def _forbidden_rest(plan: Plan) -> list[Disruption]:
+    """Return the work that is left, if holds, locks and the like prevent all of it and nothing else goes on."""
+    left = [work for work in plan.disruptions if work.is_outstanding]
+    kept = [work for work in left if work.waits and work.waits.reason in LASTING]
+    if not left or sum(map(disruption_notes.is_forbidden, kept)) < len(left):
+        return []
+    is_proving = any(one.proving for one in plan.rollouts)
+    return [] if is_moving(plan) or is_proving or plan.continues_at else left
 
 
 def is_moving(plan: Plan) -> bool:
@@ -421,8 +441,7 @@ def _unhealthy(plan: Plan, now: datetime) -> Iterator[Mismatch]:
         handled = _in_hand(plan)
         times = (plan.not_available[name].since for name in names if name not in handled)
         is_overdue = any(since and now - since >= PROGRESS_DEADLINE for since in times)
-        is_idle = not (is_changing(plan) and will_change(plan))
-        yield Mismatch(UNHEALTHY, words, stalls=is_overdue and is_idle)
+        yield Mismatch(UNHEALTHY, words, stalls=is_overdue and not keeps_changing(plan))
 
 
 def _migration(plan: Plan) -> Iterator[Mismatch]:

@@ -16,9 +16,8 @@ from controller.core.status.spec_match import (
     INSTANCES_NEED_PERSON,
     REFUSED,
     UNHEALTHY,
-    is_changing,
     is_moving,
-    will_change,
+    keeps_changing,
 )
 from controller.spec.values import Action
 
@@ -118,7 +117,7 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
         for found in mismatches
         if found.lasting and found.reason in {*INSTANCES_NEED_PERSON, DRAINED}
     ]
-    if stopped and not (is_changing(plan) and will_change(plan)):
+    if stopped and not keeps_changing(plan):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
     yield from _locked_work(plan)
 

@@ -160,3 +160,16 @@ def test_single_passes_time_a_waiting_vm() -> None:
         web.one_pass()
         web.skip(11)
     assert web.stalled == "InstancesUnhealthy", web.said
+
+
+def test_held_operation_hides_nothing() -> None:
+    """An operation that only a held VM still needs is not in progress, so a stopped VM stalls the fleet."""
+    web = RunningFleet()
+    web.hold(vm(1))
+    web.edit(operations=[{"id": "restart", "do": "Restart", "members": [vm(1)]}])
+    web.run(5)
+    assert [(found.reason, found.lasting) for found in web.last.status.mismatches] == [
+        ("Outdated", True)
+    ]
+    web.by_hand(vm(2), PowerOperation.POWER_OFF)
+    web.until(lambda: web.stalled == "InstancesStopped", 20)
