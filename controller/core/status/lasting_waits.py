@@ -182,10 +182,17 @@ def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member
     """Whether a gate or an announced eviction is awaited, or a VM that does not serve is replaced after other fleets."""
     awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
     notices, names = context.observed.notices, {member.name for member in missing}
-    return awaits_gate or any(
-        (work.reason is Reason.EVICTION_NOTICE and notices and notices.by_vm)
-        or (work.instance in names and work.waits and work.waits.reason in _FOR_FLEETS)
-        for work in plan.disruptions
+    # The work that the plan shows for such a VM may be a repair, which an outage forbids.
+    queued = {rollout.pool for rollout in plan.rollouts if rollout.state == WAITING}
+    is_queued = any(context.pools[name].name in queued for name in names.intersection(plan.rolling))
+    return (
+        awaits_gate
+        or is_queued
+        or any(
+            (work.reason is Reason.EVICTION_NOTICE and notices and notices.by_vm)
+            or (work.instance in names and work.waits and work.waits.reason in _FOR_FLEETS)
+            for work in plan.disruptions
+        )
     )
 
 

@@ -142,3 +142,21 @@ def test_scale_in_awaits_the_wave() -> None:
     assert {blocked.reason for blocked in plan.obstacles} == {"TemplateUnknown", "Availability"}
     assert plan.lasting_wait is None
     world.until(lambda: world.images("prod") == [NEW] * 3)
+
+
+@pytest.mark.slow
+def test_queued_rollout_replaces_dead_vms() -> None:
+    """Work that waits for an outage to end is not stalled while the rollout that replaces the dead VMs waits for its wave."""
+    repair = {"actions": ["Restart"], "graceMinutes": 1}
+    world = ManyFleets(DEV_FIRST, ENVS, repair=repair, **pools(main=4, other=1))
+    vms = world.region.world.vms.members(world.fleets["prod"].ref)
+    (healthy,) = (found.name for found in vms if found.tags[tags.POOL] == "other")
+    for name in {found.name for found in vms} - {healthy}:
+        world.region.make_unhealthy(name)
+    edited = [*pools(NEW, main=4)["pools"], *pools(other=1)["pools"]]
+    world.edit(*ENVS, pools=edited, update=quick(20))
+    world.edit("prod", operations=[{"id": "restart", "do": "Restart", "members": [healthy]}])
+    world.run(15)
+    conditions = world.reports["prod"].status.conditions
+    stalled = next(condition for condition in conditions if condition.type == "Stalled")
+    assert (world.state("prod"), stalled.reason) == ("Waiting", "Moving"), stalled.message
