@@ -24,6 +24,7 @@ from controller.core.model.availability import (
 from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
+from controller.core.model.observed import Memory
 from controller.core.model.phrases import counted, some
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
@@ -287,11 +288,13 @@ def _long_without_capacity(
     is_trying = plan.creating or plan.creates
     if not (is_short and (is_trying or any(found.reason in REFUSED for found in plan.obstacles))):
         return
-    recorded = tag_values.read(observed, UNAVAILABLE_SIZES)
-    for refusal in unavailable_offerings.decode(recorded, observed.observed_at):
+    now = observed.observed_at
+    recorded = unavailable_offerings.decode(tag_values.read(observed, UNAVAILABLE_SIZES), now)
+    # The tag still has a refusal in the pass that sees a new VM run in spite of it.
+    current = unavailable_offerings.in_effect(Memory(unavailable=recorded), observed, now)
+    for refusal in (*current.unavailable, *current.half_open):
         is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
-        is_current = unavailable_offerings.restricts(refusal, observed.observed_at)
-        if is_old and is_current and unavailable_offerings.is_for_capacity(refusal.code):
+        if is_old and unavailable_offerings.is_for_capacity(refusal.code):
             place = unavailable_offerings.describe(refusal.zone)
             words = f"no capacity for {refusal.size}{place}, {refusal.failures} times in a row"
             yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)

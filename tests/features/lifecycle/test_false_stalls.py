@@ -249,3 +249,14 @@ def test_pause_before_the_last_step() -> None:
     web.command("pause")
     assert stall_before(web, lambda: web.minute > 40) is None
     assert web.images == {OLD: 1, NEW: 1}
+
+
+def test_running_vm_ends_lack_of_capacity() -> None:
+    """The pass that sees a VM run where Azure had no capacity is not stalled for the others that it creates."""
+    web = RunningFleet(replicas=1, placement={"zones": ["1"]})
+    web.scenario(capacity=(CapacityLimit(1),))
+    web.edit(replicas=3)
+    web.until(lambda: "times in a row" in web.said)
+    web.scenario(capacity=())
+    web.until(lambda: len(web.vms) == 3)
+    assert web.stalled is None
