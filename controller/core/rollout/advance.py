@@ -27,6 +27,7 @@ from controller.core.rollout.followed_images import new_tag_value as images_valu
 from controller.core.rollout.progress import (
     IMAGE_VERSION,
     Pause,
+    Progress,
     State,
     format_progress,
     key_of_pool,
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import FailedRequest, Member
-    from controller.core.rollout.progress import Progress
     from controller.core.rollout.wave_turn import Turn
     from controller.spec.values import Pool
 
@@ -154,6 +154,11 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     progress = skipped_sizes.without_resized(context, pool, progress)
     progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
     progress = steps.after_edit_of_steps(context, pool, progress)
+    if _has_lost_its_cause(context, pool, progress):
+        idle = Progress(progress.key, progress.target, State.IDLE, pause=progress.pause)
+        progress = replace(
+            idle, edit=progress.edit, baseline=progress.baseline, image=progress.image
+        )
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
@@ -175,6 +180,17 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     if following.state is State.DONE:
         following = replace(following, skipped=skipped_sizes.at_end(context, pool, progress))
     return following
+
+
+def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a rollout that only adopted VMs have started is left with a full pool whose differences are only reported."""
+    is_unedited = progress.good == progress.target and progress.is_new and not progress.oldest
+    if progress.state is not State.ROLLING or progress.has_failed or not is_unedited:
+        return False
+    if members.outdated(context, pool, progress) or members.updated(context, pool, progress):
+        return False
+    is_full = 0 < pool.count <= len(members.active(context, pool))
+    return is_full and not members.are_all_adopted(context, pool)
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

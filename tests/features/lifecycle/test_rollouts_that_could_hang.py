@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from providers.base import InstanceRequest, Priority
+from controller.engine.observe.template_stores import MemoryTemplateStore
+from providers.base import InstanceRequest, Priority, SingleDelete
 from tests.harness.running_fleet import (
     IMAGE,
     NEW,
+    OLD,
     SIZES,
     RunningFleet,
     pools,
@@ -23,6 +27,24 @@ def create_foreign(web: RunningFleet, name: str, zone: str) -> None:
     request = InstanceRequest(name, zone, None, SIZES[0], Priority.REGULAR, {}, document)
     web.region.create(web.fleet.ref, request)
     web.skip(5)
+
+
+def test_rollout_ends_with_its_adopted_vm() -> None:
+    """A rollout that an adopted VM has started ends when that VM is gone, and only an older one is left."""
+    web = RunningFleet(replicas=1)
+    web.edit(NEW, update=quick(), adoptionPolicy="Replace")
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.run(2)
+    web.command("pause")
+    create_foreign(web, "anna", "1")
+    web.edit(adopt=["anna"])
+    web.run(3)
+    assert web.rollout.state == "Paused"
+    web.by_hand("anna", SingleDelete())
+    web.command("resume")
+    web.run(10)
+    assert (web.rollout.state, web.images) == ("Idle", {OLD: 1})
 
 
 def test_slots_keep_record_of_removed_pool() -> None:
