@@ -155,8 +155,17 @@ def _telling(
 def _gets_no_successor(
     context: PlanningContext, pool: Pool, progress: Progress, failed: list[Member]
 ) -> bool:
-    """Whether the only new VM has long waited to be replaced, as for an approval, or when broken VMs fill the surge."""
-    if len(failed) != 1 or len(members.updated(context, pool, progress)) != 1:
+    """Whether the only new VM has long waited to be replaced, as for an approval, or when broken VMs fill the surge.
+
+    VMs that a person has switched off do not try the template.
+    """
+    trying = (
+        one
+        for one in members.updated(context, pool, progress)
+        if members.is_healthy(context, one)
+        or not disruption_blockers.is_off_on_purpose(context, one)
+    )
+    if len(failed) != 1 or len(list(trying)) != 1:
         return False
     long_ago = context.now - _SUCCESSOR_DEADLINES * progress_deadline(context.fleet)
     return context.since(failed[0]) <= long_ago

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import (
     IMAGE,
     NEW,
@@ -16,6 +19,7 @@ from tests.harness.running_fleet import (
     RunningFleet,
     pools,
     quick,
+    vm,
 )
 
 pytestmark = pytest.mark.slow
@@ -57,3 +61,17 @@ def test_slots_keep_record_of_removed_pool() -> None:
     web.edit(**pools(NEW, a=0, b=1))
     web.run(30)
     assert web.images == {NEW: 1}
+
+
+def test_stopped_vm_is_no_second_try() -> None:
+    """A failed VM that cannot be replaced pauses the rollout, also if a person has stopped another new one."""
+    web = RunningFleet(replicas=2, update=quick(steps=[], maxSurge=2, onFailure="Pause"))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("install")) == 2)
+    web.ask(vm(3), action=Action.STOP)
+    web.run(2)
+    until = (web.region.clock.now + timedelta(hours=2)).isoformat()
+    web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
+    web.run(40)
+    assert web.rollout.state == "Paused", web.transcript()
