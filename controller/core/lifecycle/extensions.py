@@ -19,6 +19,7 @@ from controller.core.model.availability import is_provisioned
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Install, Operate
 from controller.core.model.tags import created_from
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.locks import describe_scope, read_only_lock
 from providers.base import Failure, Health, PowerState, ProvisioningState
 from providers.documents import mappings_in
@@ -198,12 +199,20 @@ def concerned(context: PlanningContext) -> Sequence[Member]:
 
 def install(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each running VM that lacks an extension, and list VMs with an installation in progress."""
+    going = (member for member in draft.deleted if not _may_stay(context, draft, member))
     excluded = {
-        member.name for member in (*draft.deleted, *context.adopting, *context.by_phase.creating)
+        member.name for member in (*going, *context.adopting, *context.by_phase.creating)
     } | {step.instance for step in draft.steps if isinstance(step, Operate)}
     for member in concerned(context):
         if member.name not in excluded and install_next(context, draft, member):
             draft.installing.append(member.name)
+
+
+def _may_stay(context: PlanningContext, draft: PlanDraft, member: Member) -> bool:
+    """Whether the deletion of a VM waits for an approval. It may never come, so the VM is not left half set up."""
+    admitted = draft.admitted.get(member.name)
+    is_scaled_in = admitted is not None and admitted.reason is Reason.SCALE_IN
+    return is_scaled_in and is_scale_in_unapproved(context)
 
 
 def install_next(context: PlanningContext, draft: PlanDraft, member: Member) -> bool:

@@ -75,3 +75,14 @@ def test_stopped_vm_is_no_second_try() -> None:
     web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
     web.run(40)
     assert web.rollout.state == "Paused", web.transcript()
+
+
+def test_unapproved_victim_gets_its_extensions() -> None:
+    """A new VM whose deletion waits for an approval is set up meanwhile."""
+    web = RunningFleet(replicas=1)
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("create"))
+    create_foreign(web, "anna", "3")
+    web.edit(adopt=["anna"])
+    web.run(10)
+    assert (web.stalled, web.kinds(vm(2))) == ("ApprovalNeeded", ["create", "install"])
