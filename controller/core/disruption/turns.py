@@ -20,8 +20,9 @@ from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
-from controller.core.rollout import advance, members, steps
+from controller.core.rollout import advance, members, steps, versions
 from controller.core.rollout.failures import grace_period
 from controller.spec.values import Action
 
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from controller.core.disruption.candidate import Candidate
     from controller.core.gate.ledger import Ledger
     from controller.core.model.observed import Member
+    from controller.spec.values import Pool
 
 _NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
 _TWO_VOTERS = Blocked(
@@ -62,11 +64,11 @@ def within_steps(
     later: set[str] = set()
     for pool, progress in advance.running(context) if able else ():
         skipped = steps.skipped(context, pool, progress)
-        # A VM that has a part of the change has used its place, whether or not it can proceed.
+        # A VM that has a part of this change has used its place, whether or not it can proceed.
         own = (
             vm
             for vm in members.outdated(context, pool, progress)
-            if vm.name in able or (members.is_half_changed(vm) and vm.name not in skipped)
+            if vm.name in able or (_has_part_of(pool, vm) and vm.name not in skipped)
         )
         ordered = in_order(context, own, lambda vm: _rank_in_step(context, vm))
         later.update(
@@ -81,6 +83,13 @@ def within_steps(
         else candidate
         for candidate in candidates
     ]
+
+
+def _has_part_of(pool: Pool, member: Member) -> bool:
+    """Whether a change in place to the template of the spec has begun on a VM, and not only one to an earlier template."""
+    return members.is_half_changed(member) and any(
+        created_from(pool.template, one) for one in versions.fingerprints_of(member)
+    )
 
 
 def _rank_in_step(context: PlanningContext, member: Member) -> tuple[bool, ...]:

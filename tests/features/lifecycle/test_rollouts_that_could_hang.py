@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import pytest
 
+from controller.core.model import tags
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete
@@ -86,3 +87,18 @@ def test_unapproved_victim_gets_its_extensions() -> None:
     web.edit(adopt=["anna"])
     web.run(10)
     assert (web.stalled, web.kinds(vm(2))) == ("ApprovalNeeded", ["create", "install"])
+
+
+def test_earlier_half_change_takes_no_place() -> None:
+    """In a meltdown, a VM with a part of an earlier edit does not keep the unhealthy ones from the new template."""
+    web = RunningFleet(replicas=6, update=quick())
+    first = web.vms[vm(1)]
+    halved = {tags.TEMPLATE: f"{first.tags[tags.TEMPLATE]}>v1:0123456789abcdef"}
+    web.region.world.store(replace(first, tags={**first.tags, **halved}))
+    web.missing = 3
+    for serial in (4, 5, 6):
+        web.region.make_unhealthy(vm(serial))
+    web.run(12)
+    web.edit(NEW)
+    web.run(10)
+    assert web.images[NEW]
