@@ -27,6 +27,7 @@ from controller.core.model.availability import (
     serves,
 )
 from controller.core.model.tags import FORMER_POOL, REPLACES, SUBSTITUTE_FOR, created_from
+from providers.base import Priority
 from providers.documents import mapping_in
 
 if TYPE_CHECKING:
@@ -175,8 +176,9 @@ class _Assignment:
         for member in free:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
-        self.fill(members, self.may_continue)
+        self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
+        self.fill(members, self.may_continue)
 
     def add_beside(self, member: Member, original: str) -> None:
         """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
@@ -198,6 +200,11 @@ class _Assignment:
         sizes = self._sizes[pool.name]
         is_new = not sizes or member.instance.size.lower() in sizes
         return _has_template(pool, member) and (_has_size(pool, member) or is_new)
+
+    def is_likely_home(self, pool: Pool, member: Member) -> bool:
+        """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
+        has_priority = (member.instance.priority is Priority.SPOT) == bool(pool.spot)
+        return self.may_continue(pool, member) and (has_priority or _has_size(pool, member))
 
     def may_replace(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""

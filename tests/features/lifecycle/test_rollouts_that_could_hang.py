@@ -20,6 +20,7 @@ from tests.harness.running_fleet import (
     RunningFleet,
     pools,
     quick,
+    template,
     vm,
 )
 
@@ -102,3 +103,16 @@ def test_earlier_half_change_takes_no_place() -> None:
     web.edit(NEW)
     web.run(10)
     assert web.images[NEW]
+
+
+def test_renamed_pool_keeps_vms_from_neighbour() -> None:
+    """The VMs of a pool that is renamed and edited get its rollout, although an empty Spot pool has their template."""
+    spot = {"name": "burst", "sizes": ["Standard_D4s_v5"], "spot": {}, "template": template()}
+    before, after = pools(steady=1), pools(NEW, front=1)
+    web = RunningFleet(
+        update=quick(), **before | {"pools": [*before["pools"], spot | {"replicas": 0}]}
+    )
+    web.missing = 1
+    web.edit(pools=[*after["pools"], spot | {"replicas": 1}])
+    web.run(1)
+    assert (web.vms[vm(1)].tags[tags.POOL], web.rollout.state) == ("front", "Rolling")
