@@ -114,6 +114,11 @@ class Pace:
         """Count VMs that are marked now."""
         return replace(self, periods=_with_more(self.periods, number, now))
 
+    def without_marked(self, number: int) -> Pace:
+        """Take back marks that have led to nothing. The oldest go, so that no other ends too early."""
+        ends = Counter(sorted(Counter(dict(self.periods)).elements())[number:])
+        return replace(self, periods=tuple(ends.items()))
+
     def with_noticed(self, number: int, now: datetime) -> Pace:
         """Count VMs whose replacement for an eviction notice ends now."""
         return replace(self, noticed=_with_more(self.noticed, number, now))

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
-from controller.core.disruption.candidate import present_records
+from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
@@ -50,6 +50,8 @@ def new_tag_value(
         drain_hooks=tuple(drain_hooks.entries_after(context, records)),
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
     )
+    if given_up := _moves_given_up(context, records):
+        pace = pace.without_marked(given_up)
     scheduled = sum(candidate.is_scheduled for candidate in marked)
     if scheduled and context.fleet.update.per_hour is not None:
         pace = pace.with_marked(scheduled, context.now)
@@ -74,6 +76,15 @@ def _refused_at(context: PlanningContext, stored: datetime | None) -> datetime |
     wanted = context.fleet.rebalance
     cooldown = timedelta(minutes=wanted.cooldown_minutes if wanted else 0)
     return stored if stored and context.now < stored + cooldown else None
+
+
+def _moves_given_up(context: PlanningContext, records: Sequence[DisruptionRecord]) -> int:
+    """Count the VMs that rebalancing leaves untouched after all. Attempts in a full zone would use up ``perHour`` for good."""
+    if not rebalance.is_refused(context):
+        return 0
+    recorded = {record.key for record in records}
+    marked = (record for reason in rebalance.REASONS for _, record in begun(context, reason))
+    return sum(record.key not in recorded for record in marked)
 
 
 def _fitting(pace: Pace) -> Pace:

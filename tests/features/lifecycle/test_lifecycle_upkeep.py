@@ -372,3 +372,15 @@ def test_halted_repair_takes_no_mark() -> None:
     web.run(3)
     web.edit(placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
     web.until(lambda: web.sent("create"), 5)
+
+
+@pytest.mark.slow
+def test_refused_move_is_no_replacement() -> None:
+    """Attempts to rebalance into a full zone do not count towards ``perHour``, so a rollout begins at once."""
+    web = RunningFleet(replicas=2, placement={"zones": ["1"]}, update=quick(perHour=1))
+    web.scenario(capacity=(CapacityLimit(0, zone="2"),))
+    web.edit(placement={"zones": ["1", "2"]}, rebalance={"cooldownMinutes": 5})
+    web.until(lambda: web.sent("create"))
+    web.until(lambda: not web.disruption_records)
+    web.edit(NEW)
+    web.until(lambda: web.images[NEW], 15)
