@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Effect, present_records
-from controller.core.disruption.order import in_order
+from controller.core.disruption.order import in_order, state_rank
 from controller.core.disruption.outdated import is_long_unhealthy
 from controller.core.disruption.work import is_committed, is_under_way, needs_substitute
 from controller.core.gate import floor
@@ -92,8 +92,8 @@ def _has_part_of(pool: Pool, member: Member) -> bool:
     )
 
 
-def _rank_in_step(context: PlanningContext, member: Member) -> tuple[bool, ...]:
-    """A marked VM gives way only to one that will not come back by itself, because it may be waiting for that."""
+def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
+    """A marked VM gives way only to one in a worse state that will not come back by itself, because it may be waiting for that."""
     record = present_records(context).get(member.name)
     is_marked = (
         record is not None
@@ -104,7 +104,7 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[bool, ...]:
     is_silent = context.availability[member.name].is_overdue(context.now)
     is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
     is_changing = members.is_half_changed(member) or (is_marked and record and is_committed(record))
-    return not is_changing, not is_down, not is_marked
+    return not is_changing, not is_down, state_rank(context, member) * is_down, not is_marked
 
 
 def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:

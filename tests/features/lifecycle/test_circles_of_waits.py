@@ -61,6 +61,20 @@ def test_silent_vm_takes_the_step() -> None:
     assert web.names("delete") == [silent]
 
 
+def test_dead_vm_takes_the_step() -> None:
+    """An unhealthy VM takes the step of a rollout from a marked one that is only silent, and that the floor keeps."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(A_DAY)
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.run(20)
+    web.edit(NEW)
+    web.until(lambda: web.disruption_records)
+    web.region.make_unhealthy(vm(3))
+    web.missing = 1
+    web.until(lambda: web.sent("delete"), 30)
+    assert web.names("delete") == [vm(3)]
+
+
 def test_vm_without_quota_holds_no_step() -> None:
     """Regular VMs that can get no successor leave the step to a Spot VM, and then the rollout is stuck and names the quota."""
     web = RunningFleet(update=NO_SURGE, spot={"baseRegular": 2, "evictionPolicy": "Delete"})
