@@ -40,6 +40,8 @@ _NEED_NEW_TEMPLATE = frozenset(
         "Outdated",
     }
 )
+_NAME_SILENT_VMS = frozenset({"AvailabilityUnknown", "Availability", "NotServing"})
+"""Obstacles whose messages name the VMs without a health report."""
 _LIMITS = ("cost", "zone_cap", "block", "migration", "off_hours")
 _ENOUGH_FOR_A_POOL = 3
 
@@ -110,7 +112,7 @@ class People:
                 self._release_strangers(ref)
             if obstacle == "CannotDeallocate":
                 self._let_adopted_vms_go(ref)
-            if again and obstacle == "AvailabilityUnknown":
+            if again and obstacle in _NAME_SILENT_VMS:
                 self._replace_unfinished_vms(ref)
             if again and obstacle:
                 self._give_up_vms(ref)
