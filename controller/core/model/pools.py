@@ -253,8 +253,8 @@ def _is_free(member: Member) -> bool:
 
 
 def _counts(member: Member, now: datetime) -> bool:
-    is_deleting = classify(member.instance, now) is Phase.DELETING
-    return not is_deleting and not is_surely_off(member.instance, now)
+    """Whether a VM holds a place. A failed creation does not, or a new VM would be created beside one that could join."""
+    return _is_active(member, now) and not is_surely_off(member.instance, now)
 
 
 def _is_active(member: Member, now: datetime) -> bool:
