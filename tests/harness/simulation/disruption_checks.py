@@ -467,7 +467,7 @@ class DisruptionChecker(InvariantChecker):
     def _records_written(self, process: Process, fleet: Fleet, written: Mapping[str, str]) -> None:
         """A drain begins with the write that records its start."""
         world, before = self.world, self.tags_of(fleet.ref)
-        if written.get(tags.SERIALS) != before.get(tags.SERIALS):
+        if any(written.get(name) != before.get(name) for name in (tags.SERIALS, tags.RETRIED_AT)):
             self._creations_begun(fleet, written)
         if tags.SERIALS not in before:
             self._forget_operations(fleet)
@@ -498,7 +498,7 @@ class DisruptionChecker(InvariantChecker):
                         del self._operations[vm.name, operation.action]
 
     def _creations_begun(self, fleet: Fleet, written: Mapping[str, str]) -> None:
-        """A pass reserves names. What fits its limit may be created later, although the request is lost and the limit falls."""
+        """A pass reserves names or retries one. What fits its limit may be created later, although the request is lost and the limit falls."""
         name, limit = fleet.ref.name, fleet.limits.max_hourly_cost
         wanted = with_most_vms(fleet, [replace(self.moment(fleet.ref), set_tags=written)]).replicas
         allowed = min(wanted, inf if limit is None else float(limit))
