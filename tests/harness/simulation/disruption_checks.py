@@ -100,6 +100,7 @@ class DisruptionChecker(InvariantChecker):
         wiped: The fleets whose scale set has lost its tags.
         disrupted: The VMs that served when work on them began.
         updated_at: When the last request of a change in place was sent for each VM.
+        before_update: The fleet at the last observation before the change in place of each VM.
         updated_while_down: The VMs that did not work at the last observation before their change in place.
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
@@ -118,6 +119,7 @@ class DisruptionChecker(InvariantChecker):
         self.wiped: set[str] = set()
         self.disrupted: set[str] = set()
         self.updated_at: dict[str, float] = {}
+        self.before_update: dict[str, Moment] = {}
         self.updated_while_down: set[str] = set()
         self.seen_unhealthy: set[str] = set()
         self.last_unhealthy: set[str] = set()
@@ -340,6 +342,7 @@ class DisruptionChecker(InvariantChecker):
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
         unchanged = {name for name, vm in moment.vms.items() if not is_being_updated(vm)}
+        self.before_update |= dict.fromkeys(unchanged, moment)
         self.updated_while_down = (self.updated_while_down | unchanged) - (
             unchanged & moment.proven
         )

@@ -406,7 +406,10 @@ def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     takes_passes = one.fleet.drain or one.action is Action.UPDATE
     specs = truth.world.specs_of(one.fleet.ref) if takes_passes and has_begun else [one.fleet]
     specs = [truth.world.repository.known[spec.spec_digest] for spec in specs]
-    limits = [limits_of(with_most_vms(spec, one.moments), None) for spec in specs]
+    # So is a change in place that began under a higher count of the autoscaler or of an override.
+    before = truth.before_update.get(one.vm.name) if is_being_updated(one.vm) else None
+    moments = [before, *one.moments] if before else one.moments
+    limits = [limits_of(with_most_vms(spec, moments), None) for spec in specs]
     budget = 1 if one.fleet.quorum else max(found.surge + found.missing for found in limits)
     if len(others) >= budget:
         yield f"{one}: {others} are disrupted, and the budget is {budget}"
