@@ -46,7 +46,13 @@ def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
     pool, domain = _place(context, member)
     if member.name in context.lost or domain in outage.failing_domains(context):
         return False
-    return domain not in _tried_elsewhere(context).get(pool, ())
+    return not _yields_to_second_try(context, pool, domain)
+
+
+def _yields_to_second_try(context: PlanningContext, pool: str, origin: str) -> bool:
+    """Whether a successor cannot return to ``origin`` while a template is tried elsewhere. No other domain may keep the promises."""
+    doubtful = _tried_elsewhere(context).get(pool)
+    return bool(doubtful and (origin in doubtful or origin not in context.topology.eligible))
 
 
 def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:

@@ -116,3 +116,18 @@ def test_renamed_pool_keeps_vms_from_neighbour() -> None:
     web.edit(pools=[*after["pools"], spot | {"replicas": 1}])
     web.run(1)
     assert (web.vms[vm(1)].tags[tags.POOL], web.rollout.state) == ("front", "Rolling")
+
+
+def test_second_try_succeeds_excluded_vm() -> None:
+    """The second try is made although its VM replaces one in an excluded zone, and the only even place is that of the first."""
+    web = RunningFleet(replicas=2, update=quick(), placement={"zones": ["1", "2", "3"]})
+    web.missing = 1
+    down, excluded = (web.vms[vm(serial)].zone for serial in (1, 2))
+    web.region.make_unhealthy(vm(1))
+    web.run(12)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": [excluded]}, rebalance={})
+    web.until(lambda: web.sent("create"))
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "RolledBack")
+    assert down in {request.zone for request in web.sent("create")}
