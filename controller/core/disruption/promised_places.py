@@ -86,7 +86,8 @@ def _weakened_by_successors(context: PlanningContext) -> Mapping[str, str]:
             before = moved(counts, pool, target, origin)
             if promise := _promises(context).broken_by_move(before, pool, origin, target):
                 found[member.name] = promise
-                if is_bound(context, member, context.disruption_records[member.name].reason):
+                reason = context.disruption_records[member.name].reason
+                if reason and is_bound(context, member, reason):
                     counts = before
     return found
 
