@@ -30,6 +30,7 @@ from controller.core.protection.creation_stop import incomplete_template
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.ledger import Ledger
     from controller.core.gate.proposal import Proposal
 
@@ -66,12 +67,17 @@ def _protected(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return Blocked(blocker.reason, blocker.detail, until=blocker.until) if blocker else None
 
 
+def _is_pool_removal_approved(context: PlanningContext) -> bool:
+    """Whether the VMs of removed pools may go. The approval of a scale-in does not say that."""
+    approval = needed_approval(context)
+    return approval is not None and approval.removes_pool and approval.given
+
+
 def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """No other reason deletes the VMs that an unapproved edit would remove. The plan shows a scale-in itself, and holds it."""
     context, name = ledger.context, proposal.member.name
     if proposal.kind is Kind.POOL_REMOVAL:
-        approval = needed_approval(context)
-        is_given = approval is not None and approval.removes_pool and approval.given
+        is_given = _is_pool_removal_approved(context)
         return None if is_given else Blocked(Prevented.APPROVAL, f"{proposal.why}, so it is kept")
     if not (proposal.deletes and is_scale_in_unapproved(context)):
         return None
@@ -95,8 +101,7 @@ def _place_stays_free(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     outside = context.by_phase.outside
     if not (outside and proposal.deletes) or context.health[member.name] is Answer.NO:
         return None
-    approval = needed_approval(context)
-    if approval is None or approval.given:
+    if _is_pool_removal_approved(context):
         return None
     others = [vm for vm in context.observed.owned if vm.name != member.name]
     joined = assign_pools(context.fleet, others, context.now)

@@ -499,3 +499,17 @@ def test_rollout_does_not_empty_removed_pool(surge: int) -> None:
     web.approve()
     web.converge()
     assert web.images == {NEW: 2}
+
+
+def test_approved_scale_in_spares_removed_pool() -> None:
+    """While an approved scale-in of another pool lasts, a rollout frees no place for a VM of a removed pool."""
+    web = RunningFleet(**pools(jobs=13, blue=3), update=quick(maxSurge=0, maxUnavailable=1))
+    blue = {name for name, found in web.vms.items() if found.tags[tags.POOL] == "blue"}
+    web.hold(*web.vms.keys() - blue)
+    edited = pools(jobs=1)
+    edited["pools"] += pools(NEW, front=2)["pools"]
+    web.edit(**edited)
+    web.run(2)
+    web.approve()
+    web.run(30)
+    assert max(blue) in web.serving
