@@ -274,13 +274,19 @@ def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool
 
 def _added_by_overrides(truth: DisruptionChecker, fleet: Fleet, moment: Moment) -> set[str]:
     """Return the VMs that an override has added after the edit of ``replicas``. Its end removes them, not the edit."""
-    return {
-        name
-        for name, vm in moment.members.items()
-        if (pool := pool_of(fleet, vm)) and not pool.autoscale and tags.REPLACES not in vm.tags
-        for asked in truth.world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
-        if asked.replicas in {None, pool.replicas} and asked.since <= vm.created_at <= asked.until
-    }
+    added: set[str] = set()
+    for pool in (one for one in fleet.pools if not one.autoscale):
+        for asked in truth.world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ()):
+            created = sorted(
+                name
+                for name, vm in moment.members.items()
+                if pool_of(fleet, vm) is pool and tags.REPLACES not in vm.tags
+                if asked.replicas in {None, pool.replicas}
+                and asked.since <= vm.created_at <= asked.until
+            )
+            # An edit that ends the override may add more VMs in its time.
+            added.update(created[: max(0, asked.count - pool.replicas)])
+    return added
 
 
 def _in_place(moment: Moment, added: set[str]) -> int:
