@@ -302,7 +302,8 @@ def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:
     If the quorum keeps the one whose turn it is, it would keep the others too. A VM that no work brings back is the cause itself.
     """
     names = {member.name for member in missing}
-    if names - {work.instance for work in plan.disruptions if work.is_outstanding}:
+    coming = (work for work in plan.disruptions if work.is_outstanding and not is_forbidden(work))
+    if names - {work.instance for work in coming}:
         return False
     reasons = {wait.reason for wait in _waits(plan) if wait.instance in names}
     return Prevented.BUDGET in reasons and Prevented.QUORUM not in reasons

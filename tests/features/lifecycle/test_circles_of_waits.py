@@ -161,6 +161,18 @@ def test_missing_right_stalls(edit: dict[str, object], reason: str) -> None:
     assert (web.stalled, "AuthorizationFailed" in web.said) == (reason, True)
 
 
+def test_deallocated_vm_makes_no_deadlock() -> None:
+    """If the floor keeps silent VMs because a person has deallocated another, that VM is the cause, and no circle of waits."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1, steps=[]))
+    web.skip(A_DAY)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    for name in (vm(2), vm(3)):
+        set_health(web, name, Health.UNKNOWN)
+    web.edit(NEW)
+    web.run(30)
+    assert (web.stalled, web.sent("delete")) == ("Availability", [])
+
+
 def test_surge_passes_to_a_silent_vm() -> None:
     """A VM whose successor serves does not wait for a silent VM of another pool that needs the surge for its own."""
     web = RunningFleet(**pools(front=2, back=2), update=quick(maxSurge=1))
