@@ -76,6 +76,9 @@ def surplus_has_failed(context: PlanningContext, plan: Plan) -> bool:
     if not (plan.awaits_approval and 0 < plan.desired < plan.observed) or context.by_phase.outside:
         return False
     kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
+    if not plan.held:
+        # The approval would delete nothing, and what keeps a failed creation is reported itself.
+        kept -= {blocked.instance for blocked in plan.obstacles}
     going = Counter(
         context.pools[vm.name].name
         for vm in context.by_phase.failed

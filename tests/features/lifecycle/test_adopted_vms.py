@@ -505,7 +505,7 @@ def test_replacement_ends_no_wait_for_approval() -> None:
     assert (len(web.vms), "anna" in web.vms) == (3, False)
 
 
-@pytest.mark.parametrize(("is_locked", "stalls"), [(False, None), (True, "ApprovalNeeded")])
+@pytest.mark.parametrize(("is_locked", "stalls"), [(False, None), (True, "Locked")])
 def test_adoption_beside_a_hung_creation(*, is_locked: bool, stalls: str | None) -> None:
     """A VM that is adopted in place of a hung creation stalls the fleet only if that one cannot be deleted."""
     web = RunningFleet(replicas=1)
