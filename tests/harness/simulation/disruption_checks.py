@@ -166,7 +166,8 @@ class DisruptionChecker(InvariantChecker):
         self.wiped.add(ref.name)
         self.deleted_by.clear()
         for one in self.members(ref):
-            if one.life.phase in {Phase.STOPPING, Phase.STOPPED}:
+            # A stopped Spot VM that is deallocated by now looks like any evicted one.
+            if one.life.phase in {Phase.STOPPING, Phase.STOPPED} or one.eviction_policy:
                 self.stopped.pop(one.name, None)
             if self.world.now - one.created_at <= SET_UP_SECONDS:
                 self.remembered_by[one.name.lower()] = self._daemon_that_remembers(ref, one.name)
