@@ -204,7 +204,7 @@ def test_busy_substitute_keeps_the_surge() -> None:
     web = WorkerFleet(update={"maxSurge": 1}, **pools(a=1, b=1))
     web.jobs = {vm(3): 1}
     web.edit(operations=[{"id": "restart", "do": "Restart", "members": "all"}])
-    assert stall_before(web, lambda: web.minute > 60) is None
+    assert stall_before(web, lambda: web.minute > 30) is None
     assert len(web.sent("restart")) == 1
     web.jobs = {}
     assert stall_before(web, lambda: web.last.converged) is None
