@@ -28,7 +28,7 @@ class Reason(StrEnum):
     ALL_STOPPED = "AllStopped"
     """All VMs were deallocated at once, maybe by a person, so they are kept for a while."""
     POOL_CHANGED = "PoolChanged"
-    """The VM goes to another pool, for example after a rename."""
+    """The VM goes to another pool, for example after a rename, or the name of its former pool is in use again."""
     POOL_REMOVED = "PoolRemoved"
     """The pool of the VM was removed from the spec."""
     TOMBSTONE = "Tombstone"

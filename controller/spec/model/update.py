@@ -67,7 +67,7 @@ class Update(SpecModel):
     type: Literal["RollingUpdate", "OnDelete"] = "RollingUpdate"
     """`RollingUpdate`: replace VMs a few at a time. `OnDelete`: only new VMs get the new template."""
     max_surge: Share = "10%"
-    """How many additional VMs may exist while others are replaced. A number applies to the whole fleet; a percentage applies to each pool and is rounded up."""
+    """How many additional VMs may exist while others are replaced. A number applies to the whole fleet; a percentage applies to each pool and is rounded up. A stand-in for a VM that is down or in doubt keeps no other pool waiting."""
     max_unavailable: Share | None = None
     """How many VMs may be missing meanwhile. A number applies to the whole fleet; a percentage applies to each pool and is rounded down. Absent: none, unless a quota, subnet or cap has no room for additional VMs."""
     steps: ListOf[Step] = (Step(members=1),)
