@@ -184,7 +184,7 @@ class _Assignment:
         """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
         pool = self.pools.get(original)
         if pool is None or self._lacking[pool.name] <= 0:
-            self.fill([member], self.may_continue)
+            self.fill([member], self.is_likely_home)
             self.fill([member], self.may_replace)
         if pool and member.name not in self.pools:
             self._assign(member, [pool])
@@ -203,8 +203,8 @@ class _Assignment:
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
-        has_priority = (member.instance.priority is Priority.SPOT) == bool(pool.spot)
-        return self.may_continue(pool, member) and (has_priority or _has_size(pool, member))
+        is_alike = _has_priority(pool, member) or _has_size(pool, member)
+        return self.may_continue(pool, member) and is_alike
 
     def may_replace(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""
@@ -267,3 +267,11 @@ def _has_template(pool: Pool, member: Member) -> bool:
 
 def _has_size(pool: Pool, member: Member) -> bool:
     return member.instance.size.lower() in {choice.name.lower() for choice in pool.sizes}
+
+
+def _has_priority(pool: Pool, member: Member) -> bool:
+    """Whether a pool asks for VMs of this priority. One with Spot VMs may have a share of Regular ones."""
+    mix = pool.spot
+    if member.instance.priority is Priority.SPOT:
+        return mix is not None
+    return mix is None or bool(mix.base_regular or mix.regular_percentage_above_base)

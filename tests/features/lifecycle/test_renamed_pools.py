@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from controller.core.model import tags
 from providers.base import SingleDelete
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import pools, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -23,3 +24,24 @@ def test_failed_creation_holds_no_place() -> None:
     web.by_hand(vm(1), SingleDelete())
     web.run(40)
     assert (web.names("create"), web.serving) == ([vm(4)], {vm(2), vm(3)})
+
+
+def test_regular_base_follows_its_pool() -> None:
+    """The Regular VMs of a Spot pool that is renamed and resized stay with it, although a new pool has their size."""
+    (mixed,), (other,) = pools(blue=2)["pools"], pools(NEW, db=1)["pools"]
+    mixed |= {"spot": {"baseRegular": 1}}
+    web = RunningFleet(**pools() | {"pools": [mixed]})
+    web.edit(pools=[mixed | {"name": "front", "sizes": ["Standard_D4s_v5"]}, other])
+    web.run(1)
+    assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (1, 2)} == {"front"}
+
+
+def test_successor_stays_out_of_neighbour() -> None:
+    """A successor in a pool that is renamed and edited does not join an empty Spot pool that only has its template."""
+    burst = pools(burst=0)["pools"][0] | {"sizes": ["Standard_D4s_v5"], "spot": {}}
+    web = RunningFleet(update=quick(), **pools() | {"pools": [*pools(steady=1)["pools"], burst]})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.edit(pools=[*pools(NEW, front=1)["pools"], burst | {"replicas": 1}])
+    web.run(1)
+    assert web.vms[vm(2)].tags[tags.POOL] == "front"
