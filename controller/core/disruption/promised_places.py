@@ -51,8 +51,9 @@ def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
 
 def _yields_to_second_try(context: PlanningContext, pool: str, origin: str) -> bool:
     """Whether a successor cannot return to ``origin`` while a template is tried elsewhere. No other domain may keep the promises."""
-    doubtful = _tried_elsewhere(context).get(pool)
-    return bool(doubtful and (origin in doubtful or origin not in context.topology.eligible))
+    if origin in _tried_elsewhere(context).get(pool, ()):
+        return True
+    return origin not in context.topology.eligible and bool(_avoided_domains(context).get(pool))
 
 
 def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
