@@ -104,7 +104,8 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     is_silent = context.availability[member.name].is_overdue(context.now)
     is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
     is_changing = members.is_half_changed(member) or (is_marked and record and is_committed(record))
-    return not is_changing, not is_down, state_rank(context, member) * is_down, not is_marked
+    worst_first = state_rank(context, member) if is_down else 0
+    return not is_changing, not is_down, worst_first, not is_marked
 
 
 def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:

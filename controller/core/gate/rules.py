@@ -95,8 +95,11 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return Blocked(Prevented.APPROVAL, words)
 
 
-def _place_stays_free(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """A VM of a removed pool would take the free place and be replaced in its turn, so that it goes without its approval."""
+def _no_place_for_removed_pool(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """A VM that may work is not deleted if one of a removed pool would take its place.
+
+    That one would be replaced next, and so be deleted without the approval that its pool waits for.
+    """
     context, member = ledger.context, proposal.member
     outside = context.by_phase.outside
     if not (outside and proposal.deletes) or context.health[member.name] is Answer.NO:
@@ -315,7 +318,7 @@ RULES = (
     # What a person has forbidden comes first: it does not end by waiting, so it is the reason to show.
     Rule(_protected, Kind.CLEAN_UP | _SHRINKING | WORK),
     Rule(_approved, Kind.POOL_REMOVAL | WORK),
-    Rule(_place_stays_free, WORK),
+    Rule(_no_place_for_removed_pool, WORK),
     Rule(_successor_is_described, Kind.CLEAN_UP | WORK),
     Rule(_failed_recently, Kind.CLEAN_UP),
     Rule(_meltdown, Kind.INFERRED),
