@@ -107,8 +107,7 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
         return progress
     if context.observed.serials is None:
         # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
-        present = members.active(context, pool)
-        earlier = _lowest_version(present, good.template) if good else ""
+        earlier = _lowest_version(_present(context, pool), good.template) if good else ""
         shown = (_lowest_version(vms, pool.template) for vms in _witnesses(context, pool))
         progress = replace(progress, image=next(filter(None, shown), ""), good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
@@ -122,8 +121,13 @@ def _witnesses(context: PlanningContext, pool: Pool) -> Iterator[Sequence[Member
     A pool without VMs has had the same versions as the others that follow the image.
     """
     for pools in ([pool], _pools(context)):
-        yield [vm for one in pools for vm in members.active(context, one)]
+        yield [vm for one in pools for vm in _present(context, one)]
         yield [vm for vm in context.observed.warm if context.pool_of(vm) in pools]
+
+
+def _present(context: PlanningContext, pool: Pool) -> list[Member]:
+    """Return the VMs of a pool, with those that have lost their tags as well: they still show their image."""
+    return [*members.active(context, pool), *context.members_of(pool, context.unclaimed)]
 
 
 def _lowest_version(vms: Sequence[Member], template: Template) -> str:

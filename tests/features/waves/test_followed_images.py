@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
@@ -219,6 +220,21 @@ def test_sleeping_pool_after_lost_tags() -> None:
     assert web.images == {first: 3}
     web.skip(DAY)
     web.until(lambda: web.images == {V1: 3}, minutes=60)
+
+
+def test_vms_without_tags_show_their_version() -> None:
+    """If the record is lost while the VMs lack their tags, they get a new version when they have them back."""
+    web, _ = _web(minAgeDays=0)
+    before = dict(web.vms)
+    for record in before.values():
+        web.region.world.store(replace(record, tags={}))
+    web.region.publish_image(V1)
+    web.write_tags({})
+    web.new_process()
+    web.run(3)
+    for record in before.values():
+        web.region.world.store(record)
+    web.until(lambda: web.images == {V1: 2}, minutes=60)
 
 
 def test_pinned_pool_lends_no_version() -> None:
