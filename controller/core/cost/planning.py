@@ -162,8 +162,8 @@ def _fleet(context: PlanningContext) -> _Fleet:
     warm = billed.keys() & warm_pool.may_join(observed)
     recorded = parse_record(tag_values.read(observed, tags.COST))
     if not recorded:
-        # A VM that only stands in for another was never allowed a place of its own.
-        doubles = find_doubles(context, context.by_phase.active)
+        # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
+        doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
 

@@ -329,6 +329,21 @@ def test_lost_record_during_a_surge() -> None:
     assert [one.tags[tags.POOL] for one in web.vms.values()] == ["a", "a"]
 
 
+def test_lost_record_with_a_failed_successor() -> None:
+    """If the scale set loses its tags, a successor whose creation has failed does not become room above the limit."""
+    web = PricedFleet(3, update=quick())
+    web.missing = 1
+    web.edit(replicas=4)
+    web.scenario(capacity=(CapacityLimit(instances=3),))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.skip(3)
+    web.write_tags({name: text for name, text in web.tags.items() if name != tags.COST})
+    web.scenario(capacity=())
+    web.run(45)
+    assert web.images == {NEW: 3}
+
+
 def test_scale_in_moves_at_the_limit() -> None:
     """Five voters in two zones become three in three under a limit for three, and the move is not recorded as growth."""
     web = PricedFleet(
