@@ -86,12 +86,17 @@ def successors(context: PlanningContext) -> Mapping[str | None, str]:
 
 def has_substitutes(context: PlanningContext, pool: Pool) -> bool:
     """Whether a VM of a pool was created for another that still exists. Otherwise a surplus is that of a scale-in."""
+    return bool(substitutes_in(context, pool))
 
-    def find(facts: PlanningContext) -> bool:
+
+def substitutes_in(context: PlanningContext, pool: Pool) -> list[str]:
+    """Return the names of the VMs of a pool that were created for others that still exist."""
+
+    def find(facts: PlanningContext) -> list[str]:
         members = facts.members_of(pool, facts.by_phase.active)
-        return any(found.instance.tags.get(tags.REPLACES) in facts.pools for found in members)
+        return [vm.name for vm in members if vm.instance.tags.get(tags.REPLACES) in facts.pools]
 
-    return context.cached((has_substitutes, pool.name), find)
+    return context.cached((substitutes_in, pool.name), find)
 
 
 @once_per_context

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of, fleet_budget
-from controller.core.disruption.work import has_substitutes, needs_substitute
+from controller.core.disruption.work import needs_substitute, substitutes_in
 from controller.core.gate.proposal import Kind
 from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from controller.core.gate.ledger import Ledger
     from controller.core.gate.proposal import Proposal
     from controller.core.model.observed import Member
+    from controller.spec.values import Pool
 
 _SUCCESSOR_FIRST = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN, Reason.EVICTION_NOTICE})
 """Reasons that never use ``maxUnavailable``: the VM works, and only a successor improves anything."""
@@ -75,7 +76,7 @@ def _excused(ledger: Ledger, member: Member, early: int, pool: str | None, answe
     own = ledger.context.pools[member.name]
     # Without a substitute, the VM may be the surplus that stands in for the VMs of the other pools.
     lacking = ledger.uncreated.total() - ledger.uncreated[own.name]
-    if pool is not None or not lacking or not has_substitutes(ledger.context, own):
+    if pool is not None or not lacking or not _keeps_substitute(ledger, own, answer):
         return found
 
     def of_own_pool(pool: str | None, answer: Answer) -> int:
@@ -83,6 +84,12 @@ def _excused(ledger: Ledger, member: Member, early: int, pool: str | None, answe
 
     # What other pools lack counts against ``maxUnavailable``, so it is excused only for a VM that uses none of that.
     return found if ledger.counts.shortage(member, of_own_pool) else found + lacking
+
+
+def _keeps_substitute(ledger: Ledger, pool: Pool, answer: Answer) -> bool:
+    """Whether a substitute in a pool serves (YES) or may serve (UNKNOWN), and is not deleted by the same plan."""
+    staying = set(substitutes_in(ledger.context, pool)) - ledger.leaving
+    return any(ledger.counts.serving.get(name) in {Answer.YES, answer} for name in staying)
 
 
 def _unexcused(ledger: Ledger, member: Member, early: int, pool: str | None, answer: Answer) -> int:

@@ -124,6 +124,22 @@ def test_other_pool_goes_on() -> None:
     assert sorted(web.names("delete")) == [vm(3), vm(4)]
 
 
+def test_surplus_outlasts_its_unready_successor() -> None:
+    """A marked VM stays for the missing VM of another pool if its own pool is emptied before its successor serves."""
+    web = RunningFleet(update=quick(), **_with_pool(pools(front=1, back=1), 1, sizes=[OTHER]))
+    web.scenario(quotas={OTHER_FAMILY: 2})
+
+    def edit(**replicas: int) -> None:
+        web.edit(**_with_pool(pools(NEW, **replicas), 1, sizes=[OTHER], template=template()))
+
+    edit(front=1, back=1)
+    web.until(lambda: web.sent("create"))
+    edit(front=0, back=2)
+    web.one_pass()
+    web.run(15)
+    assert len(web.serving) == 2
+
+
 def test_edit_to_a_full_subnet() -> None:
     """A VM is kept if its successor needs an address in another subnet, which is full."""
     web = RunningFleet(connect=_FullSubnet, update=quick(maxUnavailable=1))
