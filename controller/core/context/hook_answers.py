@@ -16,8 +16,11 @@ if TYPE_CHECKING:
     from controller.core.model.hooks import HookAnswer, HookCall
     from controller.core.model.observed import Memory, Observed
 
-_MAX_GAP = timedelta(minutes=5)
-"""Two answers further apart say nothing about the time between them."""
+_MAX_GAP = timedelta(minutes=15)
+"""Two answers further apart say nothing about the time between them.
+
+It must be well above the longest pause after a failed pass, or no quiet time would end while some other request keeps failing.
+"""
 
 
 def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) -> Memory:

@@ -12,6 +12,7 @@ from controller.core import guard
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
+from controller.core.requeue.schedule import backoff_seconds
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.disruption_rows import changed_in_place, disruption_rows
 from providers.base import PowerOperation
@@ -61,6 +62,18 @@ def test_job_during_the_closing() -> None:
     web.jobs[name] = 0
     web.converge()
     assert web.names("delete") == [name]
+
+
+@pytest.mark.parametrize("quiet_seconds", [0, 60])
+def test_scale_in_ends_during_a_backoff(quiet_seconds: int) -> None:
+    """The quiet times of a worker and of its hook end although passes are as far apart as after many failures."""
+    web = WorkerFleet()
+    web.hooks.quiet_seconds = quiet_seconds
+    web.edit(replicas=2)
+    for _ in range(8):
+        web.one_pass()
+        web.skip(backoff_seconds(failures=20, fraction=0.99) / 60)
+    assert len(web.vms) == 2
 
 
 def test_quiet_time_is_not_called_a_timeout() -> None:
