@@ -124,6 +124,9 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
 
 def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:
     """Whether other work may free the room, replace this VM, or let another go in place of it."""
+    if blocked.reason is Prevented.APPROVAL and plan.approval and plan.approval.given:
+        # A plan asks for one approval at a time, so there is none to give until the approved deletion has ended.
+        return True
     if blocked.reason not in _LACK_OF_ROOM:
         is_replaced = blocked.instance in replaced_later(plan)
         return is_replaced or (continues and blocked.instance is not None)

@@ -260,3 +260,16 @@ def test_running_vm_ends_lack_of_capacity() -> None:
     web.scenario(capacity=())
     web.until(lambda: len(web.vms) == 3)
     assert web.stalled is None
+
+
+def test_removed_pool_behind_an_approved_scale_in() -> None:
+    """A removed pool stalls its fleet when there is a token to approve, and not while an approved scale-in waits for jobs."""
+    web = WorkerFleet(**pools(jobs=13, blue=1))
+    web.jobs = dict.fromkeys(web.vms, 1)
+    web.edit(**pools(jobs=1))
+    web.until(lambda: web.stalled == "ApprovalNeeded")
+    web.approve()
+    web.run(10)
+    assert (web.stalled, web.waits) == (None, {"Approval", "Busy"})
+    web.jobs = {}
+    assert stall_before(web, lambda: web.last.converged) == "ApprovalNeeded"
