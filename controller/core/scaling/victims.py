@@ -87,6 +87,7 @@ def choose(
         for one in selection.members
         if not blockers.may_delete(one.name)
     }
+    most = _not_awaited(selection, units, kept)
     candidates = [one for one in selection.members if one.name not in kept]
     # The usual case while new VMs are awaited: none may be deleted.
     if all(_first_blocker(guards, one) for one in candidates):
@@ -94,7 +95,7 @@ def choose(
     while True:
         candidates = [one for one in selection.members if one.name not in kept]
         rows, cells = _rows_and_cells(
-            selection, candidates, _deletions_left(selection, units, kept)
+            selection, candidates, min(most, _deletions_left(selection, units, kept))
         )
         chosen = _first_in(rows, cells)
         refused, after = _check(chosen, candidates, guards)
@@ -152,6 +153,21 @@ def _deletions_left(
     deletable = sum(name not in kept for name in named)
     left = max(0, units - unanswered)
     return min(left, deletable) + max(0, left - len(named))
+
+
+def _not_awaited(
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
+) -> int:
+    """Return how many of ``units`` victims need not wait for their creation to end.
+
+    That takes minutes, and another VM that is deleted in place of such a victim could leave the spread uneven for good.
+    """
+    lasting = {name: one for name, one in kept.items() if one.reason is not Prevented.OPEN_SERIAL}
+    if len(lasting) == len(kept):
+        return units
+    members = [one for one in selection.members if one.name not in lasting]
+    rows, cells = _rows_and_cells(selection, members, _deletions_left(selection, units, lasting))
+    return sum(one.name not in kept for one in _first_in(rows, cells))
 
 
 def _check(

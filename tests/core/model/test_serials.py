@@ -219,6 +219,23 @@ def test_late_retry_keeps_serials_open(retried: timedelta | None, can_close: boo
     assert made.next_pass_seconds == (15 if can_close else 180)
 
 
+def test_scale_in_waits_for_new_victim() -> None:
+    """A scale-in does not empty a zone because the VM that it would choose in a fuller one is still being created."""
+    vms = [
+        a_member(1, zone="2", protected=True),
+        a_member(2, zone="1"),
+        a_member(3, zone="3"),
+        a_member(4, zone="2"),
+    ]
+    seen = replace(observed(vms, scale_set=a_scale_set(5, 4)), serials=Serials(4, 5))
+    waiting = plan(a_fleet(3), replace(seen, retried_at=NOW), Memory(), NOW)
+    assert waiting.victims == ()
+    assert [(one.reason, one.instance) for one in waiting.blocked] == [
+        (Prevented.OPEN_SERIAL, "web-000004")
+    ]
+    assert plan(a_fleet(3), seen, Memory(), NOW).victims == ("web-000004",)
+
+
 def test_late_retry_is_reported_as_blocker() -> None:
     """The reason why a VM with a repeated request is not deleted is reported, with its end time."""
     seen = observed_with(1, 2, 3, floor=3, following=4, retried_at=NOW - timedelta(minutes=1))
