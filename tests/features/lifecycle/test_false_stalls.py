@@ -210,6 +210,20 @@ def test_busy_substitute_keeps_the_surge() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
 
 
+def test_busy_scale_in_keeps_the_surge() -> None:
+    """A restart stalls nothing while the surge is in another pool, whose scale-in waits for any of its jobs to end."""
+    web = WorkerFleet(update={"maxSurge": 1}, **pools(a=2, b=1))
+    web.edit(operations=[{"id": "first", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.jobs = dict.fromkeys(web.vms.keys() - {vm(3)}, 1)
+    web.edit(**pools(a=1, b=1))
+    web.edit(operations=[{"id": "second", "do": "Restart", "members": [vm(3)]}])
+    assert stall_before(web, lambda: web.minute > 45) is None
+    assert web.waits == {"Availability", "Busy"}
+    web.jobs = {}
+    assert stall_before(web, lambda: vm(3) in web.names("restart")) is None
+
+
 def test_job_hides_no_lack_of_capacity() -> None:
     """The end of a job in another pool gives no capacity to a substitute, so that fleet is stalled meanwhile."""
     web = WorkerFleet(update={"maxSurge": 3}, **pools(a=1, b=2))
