@@ -33,7 +33,7 @@ from controller.core.rollout.progress import (
     key_of_pool,
     read_progress,
 )
-from controller.core.rollout.wave_turn import decide
+from controller.core.rollout.wave_turn import can_try, decide
 from controller.core.rollout.wave_turn import new_tag_value as wave_value
 from controller.spec.values import Action, ReplacePolicy
 
@@ -159,6 +159,8 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         progress = replace(
             idle, edit=progress.edit, baseline=progress.baseline, image=progress.image
         )
+    if progress.is_untried and _needs_no_trial(context, pool, progress):
+        progress = replace(progress, is_new=False)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
@@ -191,6 +193,14 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
         return False
     is_full = 0 < pool.count <= len(members.active(context, pool))
     return is_full and not members.are_all_adopted(context, pool)
+
+
+def _needs_no_trial(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a VM has served with the template of the spec without a rollout, or the pool has no place for one."""
+    is_proven = any(
+        members.is_healthy(context, vm) for vm in members.updated(context, pool, progress)
+    )
+    return is_proven or not can_try(context, pool, progress)
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -68,7 +68,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     key, version = key_of_pool(pool.name), versions.version_of(pool)
     before = known.get(key) or _of_former_name(context, pool, known)
     if before is None:
-        idle = Progress(key, versions.digest_of(version), State.IDLE)
+        is_new = _predates_template(context, pool)
+        idle = Progress(key, versions.digest_of(version), State.IDLE, is_new=is_new)
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
     before = adopted.with_baseline(context, pool, before)
@@ -87,6 +88,12 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     if is_settled and has_proof and not members.outdated(context, pool, started):
         return replace(started, state=State.DONE, step=passed, is_new=False)
     return started
+
+
+def _predates_template(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a pool has VMs from before an edit that no rollout has seen, because ``update`` or the tags were missing."""
+    own = (vm for vm in context.observed.managed if context.pool_of(vm) is pool)
+    return any(members.is_outdated(pool, vm) for vm in own)
 
 
 def _created_by(context: PlanningContext, pool: Pool, undone: Progress) -> list[int]:

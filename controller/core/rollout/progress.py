@@ -174,6 +174,11 @@ class Progress:
         return self.good not in {"", self.target} or self.changes_image
 
     @property
+    def is_untried(self) -> bool:
+        """Whether no VM has served with the template of the spec, and no rollout tries it."""
+        return self.state is State.IDLE and self.is_new
+
+    @property
     def has_failed(self) -> bool:
         """Whether the template of the spec was rolled back, or the rollout was paused because its VMs failed."""
         by_failure = self.pause not in {None, Pause.ASKED, Pause.NEEDS_REPLACEMENT}

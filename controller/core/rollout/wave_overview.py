@@ -17,7 +17,7 @@ from controller.core.autoscale.schedules import occurrences
 from controller.core.model import tag_values
 from controller.core.model.interventions import with_pause
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WARM, WAVE
+from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, SERIALS, WARM, WAVE
 from controller.core.rollout import image_history, versions
 from controller.core.rollout.progress import State, key_of_pool, parse_progress
 from controller.core.rollout.wave_record import parse_record
@@ -42,7 +42,19 @@ _ROLLING, _WAITING = "rolling out", "not started"
 _DEALLOCATED = "no VM runs to try it"
 _UNUSED = "no VM runs to try it, and no schedule starts one"
 """Only load or a person can start such a fleet. It matches its spec, so the fleets that wait for it are the stalled ones."""
-_ORDER = (_FAILED, _UNREAD, _FROZEN, _SUSPENDED, _UNUSED, _DEALLOCATED, _ROLLING, _WAITING)
+_UNTRIED = "no VM has served with its template, which needs an edit or `rollout restart`"
+"""Its template is from before ``update`` was added or the tags were lost. Such a fleet is not stalled either."""
+_ORDER = (
+    _FAILED,
+    _UNREAD,
+    _FROZEN,
+    _SUSPENDED,
+    _UNTRIED,
+    _UNUSED,
+    _DEALLOCATED,
+    _ROLLING,
+    _WAITING,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,7 +190,8 @@ class Overview:
         if parts := [f"{why}: {_some(names)}" for why, names in groups.items() if names]:
             words = f"{name} has not completed {what} ({'; '.join(parts)})"
             passes = all(state.goes_on(why) for state, why in states if why)
-            return Blocked(Prevented.WAVE, words, stalls=bool(groups[_UNUSED]), passes=passes)
+            stalls = bool(groups[_UNUSED] or groups[_UNTRIED])
+            return Blocked(Prevented.WAVE, words, stalls=stalls, passes=passes)
         last, bake = max(ends, default=None), self.policy.bake_of(wave)
         if last is None or not bake or last + bake <= self.read_at:
             return None
@@ -230,6 +243,11 @@ def _fleet_state(
     fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
     why, halt = _unfinished(fleet, record, progress), _halt(fleet, tags, progress, now)
+    # Only its next pass shows whether the VMs of a fleet that has just got ``update`` have their template.
+    is_unrecorded = any(
+        pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
+    )
+    why = why or _WAITING * (is_unrecorded and SERIALS in tags)
     if why in {_ROLLING, _WAITING}:
         why = halt or why
     # The edit that the others have got may be in the spec that is not accepted.
@@ -282,7 +300,9 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
         one.state is State.ROLLING and one.edit > admitted and not one.is_followed
         for one in progress.values()
     )
-    return _WAITING if waits or is_edited(fleet, progress) else ""
+    if waits or is_edited(fleet, progress):
+        return _WAITING
+    return _UNTRIED if any(one.is_untried for one in progress.values()) else ""
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import OtherRollouts, Waves
     from controller.core.rollout.progress import Progress
+    from controller.spec.values import Pool
 
 WRITE_TIME = timedelta(seconds=30)
 """How long after the time in its record another fleet may still be writing it."""
@@ -162,6 +163,11 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
     return None if opens == now else Blocked(Prevented.WINDOW, "the window is closed", until=opens)
 
 
+def can_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a pool has a place for a VM with the template of its spec, now or when its VMs run again."""
+    return is_switched_off(context, pool) or not members.has_no_place(context, pool, progress)
+
+
 def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, Progress]) -> str:
     """Return the value of ``evenkeel-wave`` after the rollouts have advanced; empty for a fleet that never had one."""
     record, stored = turn.record, stored_record(context)
@@ -171,21 +177,29 @@ def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, P
         one.state is State.ROLLING and not one.has_failed
         for pool in context.fleet.pools
         if pool.name not in turn.waiting and (one := progress.get(pool.name))
-        if is_switched_off(context, pool) or not members.has_no_place(context, pool, one)
+        if can_try(context, pool, one)
+    )
+    was_untried = {key for key, one in read_progress(context.observed).items() if one.is_untried}
+    has_ended = (record.is_rolling and not is_rolling) or any(
+        one.key in was_untried and not one.is_new for one in progress.values()
     )
     status = Status.ROLLING if is_rolling else Status.DONE
     if turn.waiting:
         status = Status.WAITING
     elif any(one.has_failed for one in progress.values()):
         status = Status.FAILED
-    if stored is None and status is Status.DONE and not _has_admitted(context, record):
+    if (
+        stored is None
+        and status is Status.DONE
+        and not (has_ended or _has_admitted(context, record))
+    ):
         return ""
     minute = tag_values.next_minute(context.now)
     return replace(
         record,
         status=status,
         since=record.since if status is record.status else minute,
-        done_at=minute if record.is_rolling and not is_rolling else record.done_at,
+        done_at=minute if has_ended else record.done_at,
         is_rolling=is_rolling,
     ).text
 

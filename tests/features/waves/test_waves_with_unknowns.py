@@ -19,6 +19,7 @@ from controller.core.acceptance.accepted_specs import (
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model import tags
 from controller.core.model.waves import Policy, Wave
+from controller.core.rollout.wave_overview import build_overview
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.operations import TagChange
 from tests.harness.builders import NOW, a_fleet
@@ -160,3 +161,31 @@ def test_queued_rollout_replaces_dead_vms() -> None:
     conditions = world.reports["prod"].status.conditions
     stalled = next(condition for condition in conditions if condition.type == "Stalled")
     assert (world.state("prod"), stalled.reason) == ("Waiting", "Moving"), stalled.message
+
+
+@pytest.mark.parametrize("way", ["restart", "scale-out"])
+def test_edit_with_update_holds_later_waves(way: str) -> None:
+    """An image that the first wave gets together with ``update`` reaches the next only after it has served there for the bake time."""
+    first = Wave(parse_selector("env=dev"), timedelta(hours=1), "env=dev")
+    world = ManyFleets(Policy((first,)), ENVS)
+    world.edit("dev", update=None)
+    world.run(2)
+    world.edit("dev", "prod", template=template(NEW), update=quick(0))
+    world.run(6)
+    assert (world.images("dev"), world.images("prod")) == ([OLD], [OLD])
+    assert "`rollout restart`: dev" in world.waits("prod")
+    if way == "restart":
+        world.command("dev", "restart")
+    else:
+        world.edit("dev", replicas=2)
+    world.until(lambda: world.waits("prod").endswith("is in its bake time"), minutes=20)
+    world.skip(1)
+    world.until(lambda: world.images("prod") == [NEW])
+
+
+def test_wave_without_record_holds_later_ones() -> None:
+    """A fleet that has got ``update`` holds the later waves until a pass has compared its VMs with the template."""
+    world = ManyFleets(DEV_FIRST, {"dev": "dev"}, update=None)
+    world.edit("dev", template=template(NEW), update=quick(0))
+    found = [(world.fleets["dev"], world.reports["dev"].observed.scale_set.tags)]
+    assert build_overview(DEV_FIRST, found, world.region.clock.now).edit_obstacle(1)
