@@ -225,16 +225,10 @@ class DisruptionChecker(InvariantChecker):
             self.images_not_tried |= wanted - tried
 
     def _images_tried(self, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
-        """A fleet tries no image without rollouts, while it is to be deleted, or in a pool without VMs of its own.
-
-        Nor does it try one that comes together with ``update``: without a record, its VMs differ from before that was added.
-        """
+        """A fleet tries no image without rollouts, while it is to be deleted, or in a pool without VMs of its own."""
         fleet = with_most_vms(fleet, [now])
-        had_no_update = not all(spec.update.is_given for spec in self.world.specs_of(fleet.ref))
         for pool in fleet.pools if fleet.update.is_given and not fleet.absent else ():
             own = [name.lower() for name, vm in now.vms.items() if pool_of(fleet, vm) is pool]
-            if had_no_update and own and now.rollout(pool) is None:
-                continue
             is_empty = not (pool.replicas or (own and fleet.scale_in.deallocates))
             running = {name for name in own if name not in now.roles}
             is_usual = len(running) >= (pool.autoscale.min_replicas if pool.autoscale else 0)
