@@ -157,6 +157,7 @@ class _Assignment:
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
         self._origins: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
+        self._had_spot = {vm.pool for vm in members if vm.instance.priority is Priority.SPOT}
         for member in members:
             if member.name in tagged:
                 name = tagged[member.name].name
@@ -203,8 +204,22 @@ class _Assignment:
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
-        is_alike = _has_priority(pool, member) or _has_size(pool, member)
+        is_alike = self._has_priority(pool, member) or _has_size(pool, member)
         return self.may_continue(pool, member) and is_alike
+
+    def _has_priority(self, pool: Pool, member: Member) -> bool:
+        """Whether a pool asks for VMs of this priority. The Regular share of a mix only suits a VM that comes from a mix."""
+        mix = pool.spot
+        if member.instance.priority is Priority.SPOT:
+            return mix is not None
+        if (
+            mix is None
+            or mix.base_regular >= pool.count
+            or mix.regular_percentage_above_base == 100
+        ):
+            return True
+        has_share = mix.base_regular or mix.regular_percentage_above_base or mix.fallback_to_regular
+        return bool(has_share) and member.pool in self._had_spot
 
     def may_replace(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""
@@ -267,11 +282,3 @@ def _has_template(pool: Pool, member: Member) -> bool:
 
 def _has_size(pool: Pool, member: Member) -> bool:
     return member.instance.size.lower() in {choice.name.lower() for choice in pool.sizes}
-
-
-def _has_priority(pool: Pool, member: Member) -> bool:
-    """Whether a pool asks for VMs of this priority. One with Spot VMs may have a share of Regular ones."""
-    mix = pool.spot
-    if member.instance.priority is Priority.SPOT:
-        return mix is not None
-    return mix is None or bool(mix.base_regular or mix.regular_percentage_above_base)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controller.core.model import tags
-from providers.base import SingleDelete
-from providers.simulated.world.scenario import CreationFault, CreationOutcome
+from providers.base import Priority, SingleDelete
+from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
@@ -45,3 +45,26 @@ def test_successor_stays_out_of_neighbour() -> None:
     web.edit(pools=[*pools(NEW, front=1)["pools"], burst | {"replicas": 1}])
     web.run(1)
     assert web.vms[vm(2)].tags[tags.POOL] == "front"
+
+
+def test_regular_pool_joins_no_mix() -> None:
+    """The VMs of a Regular pool that is renamed and edited do not join an empty Spot pool because it has a Regular base."""
+    burst = pools(burst=0)["pools"][0] | {"sizes": ["Standard_D4s_v5"], "spot": {"baseRegular": 1}}
+    web = RunningFleet(update=quick(), **pools() | {"pools": [*pools(steady=2)["pools"], burst]})
+    web.edit(pools=[*pools(NEW, front=2)["pools"], burst | {"replicas": 2}])
+    web.run(1)
+    assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (1, 2)} == {"front"}
+
+
+def test_fallback_follows_its_pool() -> None:
+    """A VM that is Regular for lack of Spot capacity stays with its renamed and resized pool, although a new pool has its size."""
+    (mixed,), (other,) = pools(blue=1)["pools"], pools(NEW, db=1)["pools"]
+    mixed |= {"spot": {"fallbackToRegular": True}}
+    web = RunningFleet(**pools() | {"pools": [mixed]})
+    web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+    web.edit(pools=[mixed | {"replicas": 2}])
+    web.converge()
+    before = set(web.vms)
+    web.edit(pools=[mixed | {"name": "front", "replicas": 2, "sizes": ["Standard_D4s_v5"]}, other])
+    web.run(1)
+    assert {web.vms[name].tags[tags.POOL] for name in before} == {"front"}
