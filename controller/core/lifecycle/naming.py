@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import chain, count, repeat
+from itertools import chain, count, product, repeat
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import Source
@@ -76,10 +76,16 @@ def _matches(
     numbers = [number for number, choice in enumerate(choices) if not choice.is_move]
     found: dict[int, Member] = {}
     # A marked VM is kept unless its successor has a right place, and its own domain always is one.
-    for number in reversed(numbers):
-        domain = choices[number].cell.domain
-        at_home = [vm for vm in marked if context.topology.domain_of(vm) == domain]
-        if at_home and len(found) < substitutes:
+    # VMs of the same priority are paired first, so that the Spot mix survives if one replacement is withdrawn.
+    for any_priority, number in product((False, True), reversed(numbers)):
+        cell = choices[number].cell
+        at_home = [
+            vm
+            for vm in marked
+            if context.topology.domain_of(vm) == cell.domain
+            if any_priority or (vm.instance.priority is cell.priority and not _stays(context, vm))
+        ]
+        if at_home and number not in found and len(found) < substitutes:
             for_good = [vm for vm in at_home if not _stays(context, vm)]
             found[number] = _replaced_by(choices[number], for_good or at_home)
             marked.remove(found[number])

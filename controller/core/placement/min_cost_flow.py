@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 LEVEL_BITS = 48
 """Bits for one criterion: enough for 1,000 VMs times the least common multiple of all weights, with sign."""
 
-_INFINITE = 1 << 10 * LEVEL_BITS
-"""More than any cost with ten criteria."""
+_INFINITE = 1 << 11 * LEVEL_BITS
+"""More than any cost with eleven criteria."""
 _FULL = _INFINITE << 8
 """The cost of a full arc, which the negative costs of a path cannot offset."""
 

@@ -6,8 +6,8 @@ in such an order that the spread is as even as possible after each of them.
 
 Criteria for adding, the most important first: an even spread of the VMs of the pool over the domains; of all VMs of the
 fleet over the domains; over the fault domains inside each zone; of each priority over the domains; of the running VMs
-over the domains; finally the fleet's own order of domains. Criteria for deleting: first the ``tier`` of each VM, then
-the same criteria, with the mix of priorities before the spread of each priority, and VMs with an older template first.
+over the domains; the fleet's own order of domains; finally Regular VMs where Regular ones are being replaced. Criteria for
+deleting: first the ``tier`` of each VM, then the same criteria, with the mix of priorities before the spread of each priority, and VMs with an older template first.
 
 The result is optimal (see ``min_cost_flow``), also with locked VMs, full domains and caps. The tests compare it with
 brute force.
@@ -22,13 +22,13 @@ from math import lcm
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from controller.core.placement.min_cost_flow import Arc, FlowNetwork, pack
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from controller.core.model.observed import Member
     from controller.core.model.topology import Topology
-    from providers.base import Priority
 
 _UNLIMITED = 1 << 30
 _CRITERIA = (
@@ -42,6 +42,7 @@ _CRITERIA = (
     "last",
     "age",
     "rank",
+    "succession",
 )
 """Criteria for the choice, the most important first. ``last`` are running VMs when adding, deletion costs when deleting."""
 _WEIGHTS = {name: pack([name == one for one in _CRITERIA]) for name in _CRITERIA}
@@ -65,7 +66,7 @@ def cell_of(topology: Topology, member: Member) -> Cell:
 
 
 _FrozenLayout = tuple[
-    _Items[Cell], tuple[str, ...], _Items[str], _Items[str], _Items[str], _Items[str]
+    _Items[Cell], tuple[str, ...], _Items[str], _Items[str], _Items[str], _Items[str], _Items[str]
 ]
 
 
@@ -80,6 +81,7 @@ class Layout:
         others: Number of VMs of other pools in each domain.
         active: Number of running VMs of this pool in each domain.
         order: Rank of each domain, for domains that are otherwise equal.
+        regular_leaving: Number of Regular VMs that are being replaced in each domain.
     """
 
     counts: Mapping[Cell, int]
@@ -88,6 +90,7 @@ class Layout:
     others: Mapping[str, int] = field(default_factory=dict)
     active: Mapping[str, int] = field(default_factory=dict)
     order: Mapping[str, int] = field(default_factory=dict)
+    regular_leaving: Mapping[str, int] = field(default_factory=dict)
 
     def frozen(self) -> _FrozenLayout:
         """Return the same facts as a tuple that can be the key of a cache."""
@@ -98,6 +101,7 @@ class Layout:
             tuple(self.others.items()),
             tuple(self.active.items()),
             tuple(self.order.items()),
+            tuple(self.regular_leaving.items()),
         )
 
     def by_domain(self) -> Counter[str]:
@@ -204,8 +208,8 @@ def _shrink(
 
 
 def _layout(frozen: _FrozenLayout) -> Layout:
-    counts, eligible, weights, others, active, order = frozen
-    return Layout(dict(counts), eligible, dict(weights), dict(others), dict(active), dict(order))
+    counts, eligible, *by_domain = frozen
+    return Layout(dict(counts), eligible, *map(dict, by_domain))
 
 
 def skew(counts: Mapping[str, int], layout: Layout, minimum_domains: int = 1) -> int:
@@ -332,11 +336,14 @@ class _NetworkBuilder:
     def _priority_domain_arc(self, network: FlowNetwork, cell: Cell) -> Arc:
         present = self._by_priority_and_domain[(cell.priority, cell.domain)]
         weight = 1 if cell.domain in self._layout.eligible else 0
+        is_succession = (
+            cell.priority is Priority.REGULAR and cell.domain in self._layout.regular_leaving
+        )
         arc = Arc(
             self._node("c", cell.priority),
             self._node("cd", cell.priority, cell.domain),
             _UNLIMITED,
-            base=_cost(priority=self._start(present) * weight),
+            base=_cost(priority=self._start(present) * weight, succession=-is_succession),
             slope=_cost(priority=weight),
         )
         return self._shared(network, ("cd", cell.priority, cell.domain), arc)

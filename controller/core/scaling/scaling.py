@@ -34,6 +34,7 @@ from controller.core.protection.creation_stop import creation_stop
 from controller.core.scaling import claims, early_deletion, victims
 from controller.core.scaling.new_budget import new_budget
 from controller.core.scaling.victim_order import VictimSelection
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -547,9 +548,13 @@ def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[Placement
         replaced = (
             one for one in context.by_phase.active if one.name in context.decisions.replacing
         )
+        leaving = context.members_of(pool, replaced)
+        # A successor belongs to the VM in its domain. With another priority, the withdrawal of one could cost the Regular base.
+        regular = (vm for vm in leaving if pool.spot and vm.instance.priority is Priority.REGULAR)
         layout = replace(
             layout,
-            active=Counter(layout.active) + context.domains(context.members_of(pool, replaced)),
+            active=Counter(layout.active) + context.domains(leaving),
+            regular_leaving=context.domains(regular),
         )
     if before:
         counts = Counter(layout.counts)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from providers.base import Priority
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, pools, quick, vm
 
@@ -30,3 +31,16 @@ def test_regular_successor_is_withdrawn() -> None:
     web.edit(update=None)
     web.run(20)
     assert (web.names("delete"), web.stalled) == ([vm(3)], None)
+
+
+@pytest.mark.parametrize(("replicas", "base"), [(2, 1), (4, 2)])
+def test_withdrawal_leaves_the_regular_base(replicas: int, base: int) -> None:
+    """If all VMs get successors at once and the Spot VMs are then kept, the pool still has ``baseRegular`` Regular ones."""
+    web = Web(replicas=replicas, spot={"baseRegular": base}, update=quick(0, maxSurge=replicas))
+    spot = [name for name, one in web.vms.items() if one.priority is Priority.SPOT]
+    web.ask(*web.vms)
+    web.until(lambda: web.sent("create"))
+    web.hold(*spot)
+    web.run(10)
+    regular = sum(one.priority is Priority.REGULAR for one in web.vms.values())
+    assert (len(web.vms), regular) == (replicas, base)
