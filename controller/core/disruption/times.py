@@ -11,6 +11,7 @@ from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
+from controller.core.disruption.work import successors
 from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
@@ -79,12 +80,18 @@ def _refused_at(context: PlanningContext, stored: datetime | None) -> datetime |
 
 
 def _moves_given_up(context: PlanningContext, records: Sequence[DisruptionRecord]) -> int:
-    """Count the VMs that rebalancing leaves untouched after all. Attempts in a full zone would use up ``perHour`` for good."""
+    """Count the moves that end without a successor. Attempts in a full zone would use up ``perHour`` for good.
+
+    A move with a successor may have been marked more than an hour ago, so that the mark of other work would go in its place.
+    """
     if not rebalance.is_refused(context):
         return 0
     recorded = {record.key for record in records}
-    marked = (record for reason in rebalance.REASONS for _, record in begun(context, reason))
-    return sum(record.key not in recorded for record in marked)
+    return sum(
+        record.key not in recorded and member.name not in successors(context)
+        for reason in rebalance.REASONS
+        for member, record in begun(context, reason)
+    )
 
 
 def _fitting(pace: Pace) -> Pace:

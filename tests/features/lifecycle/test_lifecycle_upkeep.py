@@ -384,3 +384,18 @@ def test_refused_move_is_no_replacement() -> None:
     web.until(lambda: not web.disruption_records)
     web.edit(NEW)
     web.until(lambda: web.images[NEW], 15)
+
+
+@pytest.mark.slow
+def test_old_move_frees_no_place() -> None:
+    """A move that is given up after more than an hour takes back no mark of other work, so ``perHour`` holds."""
+    web = RunningFleet(replicas=6, placement={"zones": ["1"]}, update=quick(perHour=1, maxSurge=2))
+    web.edit(placement={"zones": ["1", "2"]}, rebalance={"cooldownMinutes": 5})
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(vm(7))
+    web.run(65)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(4), vm(5)]}])
+    web.until(lambda: vm(8) in web.vms)
+    web.edit(placement={"zones": ["1"]})
+    web.run(20)
+    assert web.names("restart") == [vm(4)]
