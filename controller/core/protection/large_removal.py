@@ -9,6 +9,7 @@ process may continue: the number of VMs before the latest deletions, and whether
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -23,7 +24,7 @@ from controller.core.model.observed import Removal
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import read_open_serials
-from controller.core.model.tags import APPROVED, SCALED_IN, SUBSTITUTE_FOR, parse_time
+from controller.core.model.tags import APPROVED, REPLACES, SCALED_IN, SUBSTITUTE_FOR, parse_time
 from controller.core.protection import approval_tokens
 from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
@@ -116,7 +117,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     removed = before - outside - max(protected, left - _still_to_go(fleet, observed))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
-        removed -= min(max(0, members - left), _count_replaced(observed, now))
+        removed -= min(max(0, members - left), _count_replaced(fleet, observed, now))
     return Removal(groups, before, max(0, removed))
 
 
@@ -216,8 +217,8 @@ def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
     ]
 
 
-def _count_replaced(observed: Observed, now: datetime) -> int:
-    """Count the VMs that are being replaced."""
+def _count_replaced(fleet: Fleet, observed: Observed, now: datetime) -> int:
+    """Count the VMs that are being replaced, or that stay although their pool still has the additional VM for them."""
     records = records_by_name(observed)
     replaced = {
         name
@@ -225,10 +226,13 @@ def _count_replaced(observed: Observed, now: datetime) -> int:
         if not record.waits and record.reason in REPLACEMENTS
     }
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
-    return sum(
-        one.name in replaced and classify(one.instance, now) not in LEAVING
-        for one in observed.owned
-    )
+    active = [one for one in observed.owned if classify(one.instance, now) not in LEAVING]
+    unused = {one.instance.tags.get(REPLACES) for one in active} - replaced
+    kept = Counter(one.pool or "" for one in active if one.name in unused)
+    # Beyond the surplus of its pool, a tag is from an earlier replacement.
+    surplus = Counter(one.pool or "" for one in active if one.name not in replaced)
+    surplus -= Counter({pool.name: pool.wanted.left for pool in fleet.pools})
+    return sum(one.name in replaced for one in active) + (kept & surplus).total()
 
 
 def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:

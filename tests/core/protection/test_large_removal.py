@@ -77,3 +77,10 @@ def test_pause_approves_nothing(state: str) -> None:
     seen = replace(seen, scale_set=replace(seen.scale_set, tags=written))
     assert plan(fleet, seen, Memory(), NOW).awaits_approval
     assert plan(replace(fleet, **{state: True}), seen, Memory(), NOW).scaled_in == ""
+
+
+@pytest.mark.parametrize(("replicas", "removed"), [(2, 0), (1, 1)])
+def test_unused_successor_holds_no_other_fleet(replicas: int, removed: int) -> None:
+    """The successor of a VM that stays is not among the deletions that other fleets add to their own, but a VM of an edit is."""
+    seen = observed([a_member(1), a_member(2), a_member(3, tags={REPLACES: "web-000001"})])
+    assert removal_of(a_fleet(replicas), seen, GROUPS, NOW).removed == removed
