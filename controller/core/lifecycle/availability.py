@@ -180,11 +180,13 @@ def _health(context: PlanningContext, pool: Pool | None, member: Member) -> _Fin
         return _Finding(_Kind.BUSY, source, words)
     if instance.health is Health.HEALTHY or not (pool and _must_report(context, pool, member)):
         return None
-    is_installed = extensions.shows_health_extension(pool.template, instance)
-    if not (is_installed or extensions.built_from(pool, member)):
-        words = "the Application Health extension is not installed"
+    template = extensions.built_from(pool, member)
+    is_shown = extensions.shows_health_extension(template or pool.template, instance)
+    is_missing = instance.extensions is not None and not is_shown
+    state = "is not installed" if is_missing else "has no report for it"
+    words = f"the Application Health extension {state}"
+    if is_missing and template is None:
         return _Finding(_Kind.SILENT, AvailabilitySource.EXTENSIONS, words)
-    words = "the Application Health extension has no report for it"
     if instance.is_patching:
         return _Finding(_Kind.AWAITED, source, words)
     return _Finding(_Kind.BUSY if is_busy(instance) else _Kind.SILENT, source, words)

@@ -17,6 +17,7 @@ from controller.core.status.conditions import PassFacts, conditions_after
 from controller.spec.values import Action
 from providers.base import Extension, Failure, Health, PowerOperation, ProvisioningState
 from providers.middleware import Middleware
+from providers.operations import RemoveExtension
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.running_fleet import (
     DISRUPTIVE,
@@ -357,3 +358,12 @@ def test_starting_vm_is_not_ready() -> None:
     web.by_hand(vm(1), PowerOperation.START)
     web.one_pass()
     assert (web.last.status.ready, bool(web.last.status.mismatches)) == (2, True)
+
+
+def test_removed_health_extension_is_named() -> None:
+    """If a person removes the health extension, the status says that it is not installed, and not that it is silent."""
+    web, _ = old_fleet()
+    web.run(5)
+    web.by_hand(vm(1), RemoveExtension("HealthExtension"))
+    web.run(5)
+    assert f"{vm(1)}: the Application Health extension is not installed" in web.said
