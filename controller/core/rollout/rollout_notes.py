@@ -10,7 +10,7 @@ from controller.core.context import hook_answers
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.events import EventReason
-from controller.core.model.phrases import counted, time_of_day
+from controller.core.model.phrases import counted, some, time_of_day
 from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.model.suggestions import suggest
@@ -27,6 +27,7 @@ from controller.core.rollout import (
     versions,
 )
 from controller.core.rollout.expected_end import expected_end
+from controller.core.rollout.image_history import order
 from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
@@ -143,7 +144,7 @@ def notes(context: PlanningContext, rollouts: Sequence[PoolRollout]) -> Iterator
 
 
 def image_notes(context: PlanningContext) -> Iterator[str]:
-    """Say which version of a followed image is next and when, and that the versions could not be read."""
+    """Say which version of a followed image is next and when, which VMs are behind, and that the versions could not be read."""
     if context.fleet.update.image is None or context.fleet.absent:
         return
     for pool in followed_images.unread_pools(context):
@@ -155,6 +156,26 @@ def image_notes(context: PlanningContext) -> Iterator[str]:
     for pool, version, due in followed_images.next_versions(context, advance.advance(context)):
         where, end = f" of pool {pool.name}" if pool.name else "", time_of_day(due, context.now)
         yield f"version {version} of the image{where} is younger than update.image.minAgeDays until {end}"
+    yield from _earlier_versions(context)
+
+
+def _earlier_versions(context: PlanningContext) -> Iterator[str]:
+    """Name the VMs that lack the version of their pool while no rollout is recorded, such as kept ones after the tags were lost."""
+    for pool in context.fleet.pools:
+        progress = advance.advance(context).get(pool.name)
+        if not (progress and progress.state is State.IDLE and progress.image):
+            continue
+        names = [
+            vm.name
+            for vm in members.updated(context, pool, progress)
+            if order(vm.instance.image_version or progress.image) < order(progress.image)
+        ]
+        if names:
+            verb, them = ("has", "it") if len(names) == 1 else ("have", "them")
+            yield (
+                f"{some(names)} {verb} an earlier version of the image than {progress.image}, and no rollout is recorded; "
+                f"to replace {them}: {suggest('rollout restart', context.fleet.title)}"
+            )
 
 
 def has_lost_tags(observed: Observed) -> bool:
