@@ -24,7 +24,7 @@ from controller.core.rollout import advance, failures, members, outage, second_t
 from controller.core.stateful.names import has_wanted_slot
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import Decisions, PlanningContext
@@ -266,7 +266,7 @@ def _tried_elsewhere(context: PlanningContext) -> Mapping[str, frozenset[str]]:
 
 
 def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
-    """Store what the successors of deleted VMs depend on, for as long as they do."""
+    """Store what the successors of deleted VMs depend on, for as long as they do, and report the moves that wait."""
     stored, creating = read_vacated(context.observed), _count(context, context.by_phase.creating)
     # A creation can still fail.
     needed = {*_vacancies(context), *(key for key in stored.had if key[0] in _pools_in(creating))}
@@ -281,9 +281,22 @@ def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
         replaced = {name for name, reason in reasons.items() if reason is not Reason.SCALE_IN}
         deleted = (member for member in outage.old_vms_down(context) if member.name in replaced)
         down = second_try.still_down(context, stored.down.union(context.domains(deleted)))
-    text = Vacated(had, down).text
+    text = Vacated(had, down, kept_promises.earlier_sizes(context, draft.deleted, had)).text
     if text != tag_values.read(context.observed, tags.VACATED):
         draft.records[tags.VACATED] = text
+    draft.blocked += _refused_moves(context, draft)
+
+
+def _refused_moves(context: PlanningContext, draft: PlanDraft) -> Iterator[Blocked]:
+    """Yield what the moves wait for that a scale-in owes. No kept VM shows that."""
+    if context.by_phase.creating or any(placed.choices for _, placed in draft.placed):
+        return
+    for pool in context.fleet.pools:
+        if survival := kept_promises.owed_promise(context, pool):
+            counts = _promises(context).by_domain(_staying(context), survival.pool)
+            emptiest = min(counts, key=lambda name: counts[name])
+            if cause := _offers(context, pool).refusal_in(context.topology.place_of(emptiest)):
+                yield refusal(context.topology, emptiest, survival.name, cause)
 
 
 def _before_deletion(context: PlanningContext, member: Member) -> Counts:

@@ -1,7 +1,7 @@
 """A scale-in keeps the quorum and the ``spare: Zone`` of the new count, and first moves VMs to emptier domains if it must.
 
 A move is a creation beyond the count. The scale-in then deletes one VM more. The voters of all pools are one group, so
-the move may be in another pool than the surplus.
+the move may be in another pool than the surplus. A VM that is broken or already gone cannot wait for its move, which then follows.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.model.topology import for_scale_in
+from controller.core.placement.vacated import read_vacated
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
+from controller.core.scaling.substitutes import find_doubles
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.promises import Counts, Survival
     from controller.core.model.observed import Member
-    from controller.spec.values import Pool
+    from controller.spec.values import Fleet, Pool
 
 _ON_TRIAL = timedelta(hours=1)
 """For this long a new VM holds its place although it does not work, or a scale-in would create and delete VMs without a pause."""
@@ -111,7 +113,7 @@ class KeptPromises:
 def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptPromises | None:
     """Return the rule for a scale-in of these VMs; None if the spec promises nothing, or names the VMs by their slots."""
     fleet = context.fleet
-    if fleet.identity or not (fleet.quorum or any(pool.spare_in_force for pool in fleet.pools)):
+    if not _has_promise(fleet):
         return None
     # A domain that has failed is the loss that the promise was made for.
     failing = outage.failing_domains(context)
@@ -137,6 +139,11 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         working=Counter(places[name] for name in working if name in places),
         left=Counter(name for vm in active for name in (_pool_name(context, vm), None)),
     )
+
+
+def _has_promise(fleet: Fleet) -> bool:
+    is_asked = fleet.quorum or any(pool.spare_in_force for pool in fleet.pools)
+    return bool(is_asked) and not fleet.identity
 
 
 def _pool_name(context: PlanningContext, member: Member) -> str:
@@ -199,16 +206,57 @@ def needing_moves(context: PlanningContext, pool: Pool, *, without: Collection[s
 
 
 def awaits_move(context: PlanningContext, active: Sequence[Member], pool: Pool) -> bool:
-    """Whether a marked VM needs a successor that only a move can create, because its pool has enough VMs without it."""
+    """Whether a marked or deleted VM needs a successor that only a move can create, because its pool has enough VMs without it."""
     awaited = context.decisions.awaited
     is_awaited = awaited is not None and bool(awaited.origins_of(pool.name))
-    # A broken VM does not wait, but its deletion may end the scale-in, after which nothing is moved any more.
-    is_needed = is_awaited or bool(context.members_of(pool, _broken_without_successor(context)))
+    is_needed = is_awaited or owed_promise(context, pool) is not None
     return is_needed and len(context.members_of(pool, active)) >= pool.count
 
 
-def _broken_without_successor(context: PlanningContext) -> list[Member]:
-    marked = context.decisions.replacing.keys() & being_replaced(context)
-    active = context.by_phase.active if marked else ()
-    marked -= {vm.instance.tags.get(REPLACES, "") for vm in active}
-    return [vm for vm in active if vm.name in marked and is_broken(context, vm)]
+def owed_promise(context: PlanningContext, pool: Pool) -> Survival | None:
+    """Return the promise that a scale-in has yet to keep, although it has no surplus VM that waits for the move."""
+    earlier = read_vacated(context.observed).sizes[pool.name]
+    wanted = context.fleet.count if context.fleet.quorum else pool.count
+    return _without_places(context, context.by_phase.active, pool) if earlier > wanted else None
+
+
+def _without_places(context: PlanningContext, vms: Sequence[Member], pool: Pool) -> Survival | None:
+    """Return the promise that needs a move even if all these VMs work. Those that do not are left to the repair."""
+    rule = for_scale_in_of(context, vms)
+    survival = rule.promises.survival(pool.name) if rule else None
+    if not (rule and survival):
+        return None
+    present = Counter((_pool_name(context, vm), context.topology.domain_of(vm)) for vm in vms)
+    return survival if replace(rule, present=present).lacking(survival) else None
+
+
+def earlier_sizes(
+    context: PlanningContext, deleted: Sequence[Member], vacated: Counts
+) -> Counter[str]:
+    """Return the sizes to store after the deletions of a plan, so that a lower count can still get its moves.
+
+    A vacancy needs them because the count may fall before it is filled. With ``quorum``, the first pool stands for all.
+    """
+    fleet, by_phase = context.fleet, context.by_phase
+    stored, found = read_vacated(context.observed).sizes, Counter[str]()
+    if not (stored or deleted or vacated) or not _has_promise(fleet):
+        return found
+    outside, gone = by_phase.outside if fleet.quorum else (), {vm.name for vm in deleted}
+    for pool in fleet.pools[:1] if fleet.quorum else fleet.pools:
+        group = fleet.pools if fleet.quorum else [pool]
+        own = [vm for part in group for vm in context.members_of(part, by_phase.active)]
+        left = [vm for vm in (*own, *outside) if vm.name not in gone]
+        wanted = sum(part.count for part in group)
+        # A substitute is no surplus: without it, a fleet is what it was before.
+        before = len(own) + len(outside) - len(find_doubles(context, own))
+        after = len(left) - len(find_doubles(context, [vm for vm in own if vm.name not in gone]))
+        lacks_places = _without_places(context, left, pool) is not None
+        if any(name == part.name for name, _ in vacated for part in group):
+            found[pool.name] = wanted
+        if lacks_places and after <= wanted < before and not is_scale_in_unapproved(context):
+            found[pool.name] = before
+        # The VM of a move may still fail.
+        is_unfinished = stored[pool.name] > wanted and (lacks_places or len(left) != wanted)
+        if is_unfinished:
+            found[pool.name] = stored[pool.name]
+    return +found

@@ -5,12 +5,14 @@ They judge only fleets in which all VMs work. In any other, the spread may have 
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from fractions import Fraction
 from math import ceil
 from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
+from controller.core.model import tag_values
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import PLACE, REPLACES, SUBSTITUTE_FOR, VACATED
 
@@ -35,7 +37,8 @@ def check(proposal: Proposal) -> Iterator[str]:
         return
     vms, pools = observed.owned, {pool.name for pool in fleet.pools}
     is_calm = all(vm.is_normal and (vm.pool or "") in pools for vm in vms)
-    if not is_calm or VACATED in observed.scale_set.tags:
+    has_vacancy = any(">" not in entry for entry in tag_values.read(observed, VACATED).split())
+    if not is_calm or has_vacancy:
         return
     if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
         yield from _replacements(fleet, vms, plan, _marked(observed))
@@ -112,7 +115,14 @@ def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
     sharing = fleet.pools if fleet.quorum else [pool]
     wanted = sum(min(len(_of_pool(vms, other)), other.count) for other in sharing)
-    if not needed or len(_of_pool(vms, group)) <= wanted:
+    # A scale-in whose surplus went before its move has stored the earlier size.
+    sizes = re.findall(r"(\S*)>([0-9]+)", tag_values.read(observed, VACATED))
+    has_shrunk = any(
+        int(size) > (group or fleet).count
+        for name, size in sizes
+        if fleet.quorum or name == pool.name
+    )
+    if not needed or not (has_shrunk or len(_of_pool(vms, group)) > wanted):
         return False
     # The VMs of other pools in a domain may be those that leave.
     kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name.lower() not in named)

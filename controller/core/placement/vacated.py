@@ -1,14 +1,15 @@
 """The tag ``evenkeel-vacated``: what VMs that were deleted for a replacement can no longer show about their domains.
 
 ``web:2=3`` says that pool ``web`` had three VMs in domain 2 when one was deleted before its successor ran. ``2!`` says that a VM of
-domain 2 did not serve when a rollout deleted it.
+domain 2 did not serve when a rollout deleted it. ``web>4`` says that pool ``web``, or with ``quorum`` the fleet, had four VMs
+before such a deletion: if fewer are wanted, that scale-in is not over until it keeps its promise.
 """
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values, tags
@@ -19,20 +20,23 @@ if TYPE_CHECKING:
 
 _HAD = re.compile(r"([^:]*):(\w+)=([0-9]{1,4})")
 _DOWN = re.compile(r"(\w+)!")
+_SIZE = re.compile(r"([^:>]*)>([0-9]{1,4})")
 
 
 @dataclass(frozen=True, slots=True)
 class Vacated:
-    """The value of the tag: how many VMs pools ``had`` in domains, and the domains in which a VM was ``down``."""
+    """The value of the tag: how many VMs pools ``had`` in domains, the domains in which a VM was ``down``, and earlier ``sizes``."""
 
     had: Counts
     down: frozenset[str]
+    sizes: Counter[str] = field(default_factory=Counter)
 
     @property
     def text(self) -> str:
         """The value as it is stored."""
         had = (f"{pool}:{domain}={number}" for (pool, domain), number in sorted(self.had.items()))
-        return " ".join((*had, *(f"{domain}!" for domain in sorted(self.down))))
+        sizes = (f"{pool}>{number}" for pool, number in sorted(self.sizes.items()))
+        return " ".join((*had, *(f"{domain}!" for domain in sorted(self.down)), *sizes))
 
 
 def read_vacated(observed: Observed) -> Vacated:
@@ -40,7 +44,9 @@ def read_vacated(observed: Observed) -> Vacated:
     entries = tag_values.read(observed, tags.VACATED).split()
     had = filter(None, map(_HAD.fullmatch, entries))
     down = filter(None, map(_DOWN.fullmatch, entries))
+    sizes = filter(None, map(_SIZE.fullmatch, entries))
     return Vacated(
         Counter({(found[1], found[2]): int(found[3]) for found in had}),
         frozenset(found[1] for found in down),
+        Counter({found[1]: int(found[2]) for found in sizes}),
     )

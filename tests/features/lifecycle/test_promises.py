@@ -563,3 +563,72 @@ def test_broken_surplus_gets_a_successor() -> None:
     web.edit(replicas=2, spare="Zone")
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+PROMISES = {"quorum": {"quorum": {}, "replicas": 3}, "spare": {"spare": "Zone", "replicas": 2}}
+"""Specs for three VMs that need three zones."""
+
+
+def only_vm_of_a_zone(web: Web) -> tuple[str, str]:
+    """The name and the zone of a VM that has no other beside it."""
+    return next((name, str(one.zone)) for name, one in web.vms.items() if web.zones[one.zone] == 1)
+
+
+@pytest.mark.parametrize("promise", PROMISES)
+@pytest.mark.parametrize("is_full", [False, True], ids=["free", "full"])
+def test_move_follows_a_broken_vm(promise: str, is_full: bool) -> None:
+    """A scale-in that deletes the broken only VM of a zone moves another there afterwards, also with new processes."""
+    web = Web(replicas=4)
+    alone, zone = only_vm_of_a_zone(web)
+    web.region.make_unhealthy(alone)
+    web.run(20)
+    web.fill(*[zone] * is_full, minutes=40)
+    web.edit(**PROMISES[promise])
+    web.until(lambda: alone not in web.vms, 5)
+    if is_full:
+        web.until(lambda: web.stalled, 30)
+        assert len(web.serving) == 3
+    web.until(lambda: web.new_process() or (web.last.converged and tags.VACATED not in web.tags))
+    assert web.zones == Counter("123")
+    assert {request.zone for request in web.sent("create")} == {zone}
+
+
+def test_lower_count_keeps_a_needed_vacancy() -> None:
+    """If the count falls while a full zone lacks the successor of its only voter, that zone gets a voter when it has capacity."""
+    web = Web(replicas=4, quorum={}, update=quick(maxUnavailable=1, maxSurge=0))
+    alone, zone = only_vm_of_a_zone(web)
+    web.fill(zone, minutes=40)
+    web.ask(alone)
+    web.until(lambda: web.stalled)
+    web.edit(replicas=3)
+    web.converge()
+    assert web.zones == Counter("123")
+
+
+def test_owed_move_delays_no_missing_vm() -> None:
+    """While a move waits for a full zone, a VM that is lost gets a successor elsewhere, and the move still follows."""
+    web = Web(replicas=4, quorum={})
+    alone, zone = only_vm_of_a_zone(web)
+    web.region.make_unhealthy(alone)
+    web.run(20)
+    web.fill(zone, minutes=60)
+    web.edit(replicas=3)
+    web.run(10)
+    web.region.delete_one(web.fleet.ref, min(web.serving))
+    web.until(lambda: len(web.serving) == 3, 30)
+    web.converge()
+    assert web.zones == Counter("123")
+
+
+def test_replacement_moves_no_other_voter() -> None:
+    """Without a lower count, voters that found a zone full stay where they are when another one is replaced."""
+    web = Web(replicas=3, quorum={}, update=quick(maxUnavailable=1, maxSurge=0))
+    web.fill("3", room=1, minutes=20)
+    web.edit(replicas=7)
+    web.converge()
+    web.skip(600)
+    web.forget()
+    old = min(name for name, one in web.vms.items() if one.zone == "1")
+    web.ask(old)
+    web.run(30)
+    assert (web.names("delete"), tags.VACATED in web.tags) == ([old], False)
