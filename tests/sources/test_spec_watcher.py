@@ -438,3 +438,25 @@ def test_restart_reads_edited_first_boot_file(tmp_path: Path) -> None:
     for word in ("old", "new"):
         write(specs / "a.sh", f"echo {word}\n")
         run_test(check())
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_unconfirmed_time_ends_with_restart(tmp_path: Path, *, is_confirmed: bool) -> None:
+    """After a restart, a request for a deletion keeps its time only if the cloud had agreed with the clock that dated it."""
+    specs, saved = tmp_path / "specs", tmp_path / "state"
+    source = PlainSource(str(specs), ScriptedClock())
+
+    async def in_force_since() -> datetime | None:
+        watching = watching_specs(
+            [source], last_good=LastGoodSpecs(saved), is_clock_confirmed=lambda: is_confirmed
+        )
+        async with watching as (_watcher, recorder):
+            (one,) = (await recorder.until(lambda now: bool(active_replicas(now)))).specs
+            return one.in_force_since
+
+    write(specs / "a.yaml", spec("a", 1))
+    run_test(in_force_since())
+    write(specs / "a.yaml", spec("a", 1) + "  state: Absent\n  deletionPolicy: Delete\n")
+    requested, after_restart = run_test(in_force_since()), run_test(in_force_since())
+    assert requested <= after_restart <= WallClock().now
+    assert (after_restart == requested) is is_confirmed

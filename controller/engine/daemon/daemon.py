@@ -180,7 +180,7 @@ class Daemon:
                 self._deps.store.update_fleet(
                     key,
                     changed_at=changed_at,
-                    read_at=saved_at or now,
+                    read_at=min(saved_at or now, now),
                     previous_spec=previous or "",
                 )
         self._read_sources |= {one.root for one in self._specs.values() if one.is_read}

@@ -197,6 +197,10 @@ class Service:
             approvals=self.approvals,
             empty_fleets=lambda: self.store.view().empty_fleets,
             unapproved_fleets=lambda: self.store.view().unapproved_fleets,
+            clock_epoch=self._composition.clock_epoch,
+            is_clock_confirmed=lambda: self.store.view().has_observed(
+                self._composition.clock_epoch()
+            ),
             host=self._state.host,
         )
         self.store.is_behind = lambda: self._watcher is not None and self._watcher.is_behind

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.acceptance.acceptance import (
@@ -23,6 +24,7 @@ from controller.core.acceptance.acceptance import (
     key_of,
 )
 from controller.core.acceptance.accepted_specs import unknown_specs
+from controller.core.model.fleet_intent import is_deletion_requested
 from controller.engine.daemon.last_good_specs import texts_of
 from controller.engine.system.clock import sleep_unless
 from controller.engine.system.host import HOST
@@ -47,6 +49,8 @@ READ_LIMIT_SECONDS = 30.0
 """A source whose reading takes longer counts as unreadable."""
 _MIN_PAUSE_SECONDS = 0.01
 """A timer may end a little early, and the time that is then left can be too short for another one."""
+_UNKNOWN_TIME = datetime(9000, 1, 1, tzinfo=UTC)
+"""Saved in place of a time that may be wrong. The next process replaces a time in the future by its present one."""
 
 OnChange: TypeAlias = Callable[[AcceptedSpecs], None]
 
@@ -102,7 +106,8 @@ class SpecWatcher:
 
     Nothing is accepted before every source has been read once or has failed, because two sources
     may have specs for the same fleet. ``clock`` dates the accepted specs; pauses are measured by
-    ``monotonic_clock``.
+    ``monotonic_clock``. ``clock_epoch`` changes when ``clock`` is set, and ``is_clock_confirmed`` says
+    whether the cloud has agreed with it since.
     """
 
     def __init__(  # noqa: PLR0913 -- optional parameters are keywords
@@ -116,6 +121,8 @@ class SpecWatcher:
         approvals: Callable[[], frozenset[str]] = frozenset,
         empty_fleets: Callable[[], frozenset[str]] = frozenset,
         unapproved_fleets: Callable[[], frozenset[str]] = frozenset,
+        clock_epoch: Callable[[], int] = int,
+        is_clock_confirmed: Callable[[], bool] = lambda: True,
         rescan_seconds: float = RESCAN_SECONDS,
         read_limit_seconds: float = READ_LIMIT_SECONDS,
         host: Host = HOST,
@@ -131,6 +138,9 @@ class SpecWatcher:
         self._approvals = approvals
         self._empty_fleets = empty_fleets
         self._unapproved_fleets = unapproved_fleets
+        self._clock_epoch = clock_epoch
+        self._is_clock_confirmed = is_clock_confirmed
+        self._doubtful_epochs: dict[str, int] = {}
         self._rescan_seconds = rescan_seconds
         self._read_limit_seconds = read_limit_seconds
         self._last_good = last_good
@@ -233,7 +243,10 @@ class SpecWatcher:
         """Save the accepted specs for the next process. After an error ``_save_changes`` tries again."""
         if self._last_good is None:
             return
-        accepted, texts, last_good = self.accepted, dict(self._texts), self._last_good
+        self._confirm_times()
+        specs = tuple(map(self._without_doubtful_time, self.accepted.specs))
+        accepted = replace(self.accepted, specs=specs)
+        texts, last_good = dict(self._texts), self._last_good
         try:
             await self._run_in_thread(lambda: last_good.save(accepted, texts))
         except OSError as error:
@@ -243,6 +256,28 @@ class SpecWatcher:
             )
         else:
             self._save_problem = ""
+
+    def _without_doubtful_time(self, spec: AcceptedSpec) -> AcceptedSpec:
+        """A clock that is behind dates a new request for a deletion before the mark of an earlier one, which would count again."""
+        is_deleting = spec.fleet is not None and is_deletion_requested(spec.fleet)
+        is_doubtful = is_deleting and spec.key in self._doubtful_epochs
+        return replace(spec, in_force_since=_UNKNOWN_TIME) if is_doubtful else spec
+
+    def _doubt_new_times(self, accepted: AcceptedSpecs) -> None:
+        """Note which clock has dated the specs that have just come into force."""
+        before = {spec.key: spec.in_force_since for spec in self.accepted.specs}
+        dated = (spec.key for spec in accepted.specs if spec.in_force_since != before.get(spec.key))
+        self._doubtful_epochs |= dict.fromkeys(dated, self._clock_epoch())
+
+    def _confirm_times(self) -> bool:
+        """Trust the times of the present clock once the cloud has agreed with it. Return whether there were any."""
+        present = self._clock_epoch()
+        keys = [key for key, epoch in self._doubtful_epochs.items() if epoch == present]
+        if not (keys and self._is_clock_confirmed()):
+            return False
+        for key in keys:
+            del self._doubtful_epochs[key]
+        return True
 
     async def _follow(self, watched: _WatchedSource) -> None:
         while True:
@@ -308,7 +343,10 @@ class SpecWatcher:
             tuple(readings), self._approvals(), self._empty_fleets(), self._unapproved_fleets()
         )
         accepted = accept(self.accepted, reading, self._clock.now)
+        if self._confirm_times():
+            self._unsaved.set()
         if accepted != self.accepted:
+            self._doubt_new_times(accepted)
             self.accepted = accepted
             self._texts = {
                 key: self._texts[key] for key in _needed_texts(accepted, readings) & {*self._texts}

@@ -178,6 +178,11 @@ class StateSnapshot:
             default=None,
         )
 
+    def has_observed(self, epoch: int) -> bool:
+        """Whether a fleet was last observed with this clock. With a wrong one, reads fail."""
+        reports = (one.report for one in self.fleets if one.report is not None)
+        return any(report.observed and report.memory.epoch == epoch for report in reports)
+
     @property
     def empty_fleets(self) -> frozenset[str]:
         """The keys of fleets that have neither VMs nor a scale set, by a successful last observation."""
