@@ -33,6 +33,9 @@ Azure stops provisioning after 20 minutes at most. An older VM may have run, and
 CREATION_TIMEOUT = timedelta(minutes=30)
 """A creation that takes longer has failed: Azure gives the guest 20 minutes, and allocating a host takes less."""
 
+SHORTEST_RUN = timedelta(minutes=2)
+"""Creating a VM, deallocating it and failing to start it again takes longer than this."""
+
 MAX_DOUBTFUL_CREATION_AGE = timedelta(days=15)
 """An older VM has run, even if Azure shows its creation as failed or unfinished: otherwise it would have been replaced.
 
@@ -342,13 +345,18 @@ def _is_young(instance: Instance, now: datetime) -> bool:
 def _failed_at_creation(instance: Instance) -> bool:
     """Whether the failure that Azure shows is that of the creation."""
     time_to_failure = _time_to_failure(instance)
-    return time_to_failure is not None and time_to_failure <= CREATION_TIMEOUT
+    return time_to_failure is not None and time_to_failure <= _time_to_create(instance)
 
 
 def _failed_after_creation(instance: Instance) -> bool:
     """Whether the failure that Azure shows is that of a later operation, such as a resize or a start."""
     time_to_failure = _time_to_failure(instance)
-    return time_to_failure is not None and time_to_failure > CREATION_TIMEOUT
+    return time_to_failure is not None and time_to_failure > _time_to_create(instance)
+
+
+def _time_to_create(instance: Instance) -> timedelta:
+    """Return for how long a failure counts as that of the creation. A failed start leaves a VM deallocated, with the same error."""
+    return SHORTEST_RUN if instance.power_state in _DEALLOCATED else CREATION_TIMEOUT
 
 
 def _time_to_failure(instance: Instance) -> timedelta | None:

@@ -17,6 +17,8 @@ from controller.core.model.tags import HOLD, parse_hold
 from controller.core.plan import plan
 from controller.spec.values import Hold, Limits, Override, Spot
 from providers.base import Failure, Health, PowerState, Priority, ProvisioningState
+from providers.operations import PowerOperation
+from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import (
     NOW,
     a_catalog,
@@ -27,6 +29,7 @@ from tests.harness.builders import (
     members_in,
     observed,
 )
+from tests.harness.running_fleet import RunningFleet, template, vm
 
 FAILED: dict[str, Any] = {
     "provisioning_state": ProvisioningState.FAILED,
@@ -416,3 +419,15 @@ def test_unwanted_evicted_vms_get_no_hold(age: timedelta) -> None:
     made = plan(a_fleet(0), observed(evicted), Memory(), NOW)
     assert len(made.victims) == 3
     assert {step.reason for step in made.steps} == {Reason.SCALE_IN}
+
+
+def test_failed_start_is_no_failed_creation() -> None:
+    """A young VM without extensions that has run is kept if it finds no capacity when a person starts it again."""
+    web = RunningFleet(template=template(health=None))
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(3)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.by_hand(vm(1), PowerOperation.START)
+    web.run(10)
+    assert web.last.observed.members[0].instance.failure
+    assert web.requests == []

@@ -199,6 +199,8 @@ def test_running_vm_with_a_failure_may_serve() -> None:
         (DAY, PowerState.UNKNOWN, "InternalError", MINUTE, Answer.UNKNOWN),
         (DAY, PowerState.DEALLOCATED, "InternalError", MINUTE, Answer.YES),
         (50 * MINUTE, PowerState.DEALLOCATED, "AllocationFailed", 40 * MINUTE, Answer.YES),
+        (5 * MINUTE, PowerState.DEALLOCATED, "AllocationFailed", 4 * MINUTE, Answer.YES),
+        (5 * MINUTE, PowerState.DEALLOCATED, "AllocationFailed", MINUTE, Answer.NO),
         (None, PowerState.UNKNOWN, "AllocationFailed", None, Answer.UNKNOWN),
         (None, PowerState.STOPPED, "AllocationFailed", None, Answer.YES),
     ],
@@ -233,7 +235,7 @@ def test_installed_extension_shows_a_run(state: ProvisioningState, phase: Phase)
     found = an_instance(
         provisioning_state=FAILED,
         power_state=PowerState.DEALLOCATED,
-        created_at=NOW - 20 * MINUTE,
+        created_at=NOW - 2 * MINUTE,
         failure=Failure("AllocationFailed", "", NOW),
         extensions=(Extension("agent", state),),
     )
