@@ -287,10 +287,15 @@ def _read_records(observed: Observed) -> tuple[DisruptionRecord, ...]:
 def _with_lost_drains(
     observed: Observed, *records: DisruptionRecord
 ) -> tuple[DisruptionRecord, ...]:
-    """Undo the drain of each VM without traffic, also of one that has lost its own tags or that a command has named since."""
-    lost = _stopped(observed) - {member.name for member in observed.with_role}
+    """Undo the drain of each VM that may have one, also if it has lost its own tags or a command has named it since."""
+    stopped = _stopped(observed)
+    lost = (stopped | observed.maybe_drained) - {member.name for member in observed.with_role}
+    # The certain ones come first, because the tag may not have room for all.
+    ordered = sorted(
+        (vm.name not in stopped, key_of(vm)) for vm in observed.members if vm.name in lost
+    )
     found = {record.key: record for record in records}
-    for key in sorted(key_of(member) for member in observed.members if member.name in lost):
+    for _, key in ordered:
         record = found.get(key, DisruptionRecord(key, Reason.DRAIN_ENDED))
         if not (record.has_no_traffic or record.is_by_person):
             found[key] = replace(record, restoring=True)

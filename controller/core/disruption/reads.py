@@ -9,7 +9,7 @@ from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
-from controller.core.model import roles
+from controller.core.model import roles, tag_values
 from controller.core.model.serials import member_name, read_open_serials
 from controller.core.model.tags import ROLE
 from controller.core.model.unclaimed import find_unclaimed
@@ -82,6 +82,13 @@ def backends_to_read(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
         return observed.owned
     serials = read_open_serials(fleet, observed)
     return (*observed.owned, *find_unclaimed(fleet, observed, serials, observed.observed_at))
+
+
+def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
+    """Return the VMs that a hook may have drained without a record. Nothing shows which, so after a loss of the tags that is all."""
+    if not (fleet.drain and fleet.drain.hooks and tag_values.may_be_lost(observed)):
+        return frozenset()
+    return frozenset(member.name for member in backends_to_read(fleet, observed))
 
 
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:

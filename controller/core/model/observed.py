@@ -380,6 +380,7 @@ class Observed:
         versions: Templates and sizes that the pools have or had, for rollbacks and changes in place.
         versions_error: Why stored ones that the scale set refers to could not be read; empty if they could.
         backend_pools: Backend pools of the templates by id in lower case. They are read only while VMs are marked.
+        maybe_drained: VMs that a hook may have drained, if the records of that were lost with the tags.
         missing_images: Images in use that no longer exist.
         slots: The disks, snapshots and NICs of each slot without a VM, by its key. Other slots are not read.
         decided_counts: The value of the tag ``evenkeel-replicas`` that this pass has decided; None if it decides none.
@@ -425,6 +426,7 @@ class Observed:
     notices: Notices | None = field(default=None, repr=False)
     exact_times: tuple[tuple[str, datetime], ...] = ()
     has_lost_pause: bool = False
+    maybe_drained: frozenset[str] = frozenset()
     results: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this observation. A changed copy starts without results."""
 

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import VALUE_LIMIT
+from controller.core.model.tags import FLEET, VALUE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -31,6 +31,14 @@ _CLOCK_DIFFERENCE = timedelta(minutes=6)
 def read(observed: Observed, name: str) -> str:
     """Return the value of a tag of the scale set with its continuations; empty without the tag."""
     return joined(observed.scale_set.tags, name) if observed.scale_set else ""
+
+
+def may_be_lost(observed: Observed) -> bool:
+    """Whether the scale set lacks tags that it must have had. Adoption gives it only the name of the fleet."""
+    if observed.serials is not None or not observed.managed:
+        return False
+    has_name = bool(read(observed, FLEET))
+    return not (has_name and all(member.adopted for member in observed.managed))
 
 
 def joined(tags: Mapping[str, str], name: str) -> str:

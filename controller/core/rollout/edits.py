@@ -10,7 +10,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import FLEET, created_from
+from controller.core.model.tags import created_from
 from controller.core.rollout import adopted, in_place, members, versions
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from providers.documents import mapping_in
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member, Observed
+    from controller.core.model.observed import Member
     from controller.spec.values import Pool
     from providers.base import Document
 
@@ -51,17 +51,9 @@ def _for_adopted(
     if is_proven or not any(vm.adopted for vm in members.outdated(context, pool, progress)):
         return progress
     started = _started(context, pool, progress, next_edit(known))
-    if _may_have_lost_a_pause(context.observed):
+    if tag_values.may_be_lost(context.observed):
         started = replace(started, pause=Pause.ASKED, is_pause_assumed=True)
     return replace(started, is_new=True, image=progress.image)
-
-
-def _may_have_lost_a_pause(observed: Observed) -> bool:
-    """Whether the scale set lacks tags that it must have had. Adoption gives it only the name of the fleet."""
-    if observed.serials is not None or not observed.managed:
-        return False
-    has_name = bool(tag_values.read(observed, FLEET))
-    return not (has_name and all(member.adopted for member in observed.managed))
 
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:

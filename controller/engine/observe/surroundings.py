@@ -30,9 +30,12 @@ async def read_backend_pools(
         pool.lower(): await _read_backend_pool(fleet, context.provider, observed, pool)
         for pool in ids
     }
-    if not pools:
+    maybe_drained = reads.maybe_drained(fleet, observed)
+    if not (pools or maybe_drained):
         return observation
-    return replace(observation, observed=replace(observed, backend_pools=pools))
+    return replace(
+        observation, observed=replace(observed, backend_pools=pools, maybe_drained=maybe_drained)
+    )
 
 
 async def _read_backend_pool(

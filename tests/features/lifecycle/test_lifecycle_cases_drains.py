@@ -614,3 +614,20 @@ def test_requested_drain_after_lost_tags() -> None:
     web.write_tags({})
     web.run(5)
     assert vm(1) in web.serving
+
+
+@pytest.mark.parametrize(("replicas", "failures"), [(3, 2), (300, 0)])
+def test_lost_drain_of_hook_is_undone(replicas: int, failures: int) -> None:
+    """If the tags are lost, a VM that only a hook has drained gets ``Cancel`` before the fleet is ready."""
+    network = {**template()["network"], "loadBalancerBackendPools": []}
+    hooks = {"consul": HookResult.DONE}
+    web = RunningFleet(hooks, replicas=replicas, drain=HOOK, template=template(network=network))
+    web.ask(vm(replicas), action=Action.DRAIN)
+    web.until(lambda: web.hooks.called)
+    web.write_tags({})
+    web.new_process()
+    web.hooks.scripts["consul"] = [*[HookResult.FAILED] * failures, HookResult.DONE]
+    web.converge(10)
+    phases = [one.call.phase for one in web.hooks.called if one.call.member == vm(replicas)]
+    assert phases.count(HookPhase.CANCEL) > failures
+    assert (web.requests, web.disruption_records) == ([], {})
