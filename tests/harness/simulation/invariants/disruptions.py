@@ -128,19 +128,12 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         record.action is Action.DRAIN for record in one.disruption_records
     )
     for pool in (one.pool, None):
-        serving = one.others(pool, lambda at: at.serving | forgotten_drains(truth, one.fleet, at))
+        serving = one.others(pool, lambda at: at.serving)
         least = _floor(truth, one, pool)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and _lack_majority(one, serving):
         yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
-
-
-def forgotten_drains(truth: DisruptionChecker, fleet: Fleet, moment: Moment) -> frozenset[str]:
-    """Return the healthy VMs that only a hook has drained, and whose record was lost with the tags. Nothing shows such a drain."""
-    unrecorded = moment.healthy - moment.disruption_records.keys() - moment.roles.keys()
-    is_lost = fleet.ref.name in truth.wiped
-    return frozenset(name for name in unrecorded if is_lost and not moment.vms[name].down_in)
 
 
 def _lack_majority(one: Disruption, voters: set[str]) -> bool:

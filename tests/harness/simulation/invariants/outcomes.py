@@ -20,7 +20,6 @@ from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.invariants.counts import wrong_count
-from tests.harness.simulation.invariants.disruptions import forgotten_drains
 from tests.harness.simulation.moments import (
     REGULAR_PRICE,
     domain_of,
@@ -242,7 +241,6 @@ def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
     # A drained VM that the spec does not want may wait for the approval of a later edit.
     records = now.disruption_records.items() if it.has_surplus else ()
     excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
-    excused |= forgotten_drains(it.world.checker, it.fleet, now)
     for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
     yield from (("I14", words) for words in _wrong_locks(it))
