@@ -42,8 +42,8 @@ _ROLLING, _WAITING = "rolling out", "not started"
 _DEALLOCATED = "no VM runs to try it"
 _UNUSED = "no VM runs to try it, and no schedule starts one"
 """Only load or a person can start such a fleet. It matches its spec, so the fleets that wait for it are the stalled ones."""
-_UNTRIED = "no VM has served with its template, which needs an edit or `rollout restart`"
-"""Its template is from before ``update`` was added or the tags were lost. Such a fleet is not stalled either."""
+_UNTRIED = "no VM has served with its template, which `rollout restart` would try"
+"""Its template is from before ``update`` was added or the tags were lost. Any new VM may prove it, so the wait is no stall."""
 _ORDER = (
     _FAILED,
     _UNREAD,
@@ -190,8 +190,7 @@ class Overview:
         if parts := [f"{why}: {_some(names)}" for why, names in groups.items() if names]:
             words = f"{name} has not completed {what} ({'; '.join(parts)})"
             passes = all(state.goes_on(why) for state, why in states if why)
-            stalls = bool(groups[_UNUSED] or groups[_UNTRIED])
-            return Blocked(Prevented.WAVE, words, stalls=stalls, passes=passes)
+            return Blocked(Prevented.WAVE, words, stalls=bool(groups[_UNUSED]), passes=passes)
         last, bake = max(ends, default=None), self.policy.bake_of(wave)
         if last is None or not bake or last + bake <= self.read_at:
             return None

@@ -173,7 +173,8 @@ def test_edit_with_update_holds_later_waves(way: str) -> None:
     world.edit("dev", "prod", template=template(NEW), update=quick(0))
     world.run(6)
     assert (world.images("dev"), world.images("prod")) == ([OLD], [OLD])
-    assert "`rollout restart`: dev" in world.waits("prod")
+    assert "`rollout restart` would try: dev" in world.waits("prod")
+    assert not world.reports["prod"].plan.rollouts[0].stuck
     if way == "restart":
         world.command("dev", "restart")
     else:
