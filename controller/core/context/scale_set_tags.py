@@ -82,7 +82,7 @@ def after_pass(
     if current is None or current.next < plan.reservation.next:
         # The tags were removed, or a VM has a higher number, which must outlast it.
         # Without the numbers, each pass would take the records for lost as well.
-        current = Serials(plan.reservation.next, plan.reservation.next)
+        current = Serials(plan.reservation.floor, plan.reservation.next)
         written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
     seen = observed if observed.serials == current else replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):

@@ -220,19 +220,22 @@ def next_serial(names: Iterable[str]) -> int:
 
 
 def _current_serials(fleet: Fleet, observed: Observed) -> Serials:
-    """Return the numbers of ``evenkeel-serials``. If none is open, ``next`` is raised above the numbers of all managed VMs."""
+    """Return the numbers of ``evenkeel-serials``, with ``next`` raised above the numbers of all managed VMs."""
     serials = observed.serials
     if serials is None or not serials.is_plausible:
         return _none_open(next_serial(member.name for member in observed.members))
-    if serials.floor < serials.next:
-        return serials
     # Usually no VM has a number that was not reserved.
     if observed.cached("highest serial", lambda: _highest_serial(observed)) < serials.next:
         return serials
     prefix = f"{fleet.vm_prefix}-".lower()
     higher = [one.name for one in observed.managed if (serial_of(one.name) or 0) >= serials.next]
     named = [name for name in higher if name.lower().startswith(prefix)]
-    return _none_open(max(serials.next, next_serial(named)))
+    following = max(serials.next, next_serial(named))
+    if serials.floor == serials.next:
+        return _none_open(following)
+    # The higher numbers join the open ones, so their VMs are not deleted before the tag has them.
+    extended = Serials(serials.floor, following)
+    return extended if extended.is_plausible else serials
 
 
 def _highest_serial(observed: Observed) -> int:

@@ -145,14 +145,14 @@ def test_victim_with_open_serial() -> None:
     assert violations(fleet, seen, made) == words
 
 
-@pytest.mark.parametrize("number", [1, 9])
-def test_victim_outside_open_serials(number: int) -> None:
-    """A VM whose serial number is not among the open ones can be deleted while those are missing."""
+@pytest.mark.parametrize(("number", "is_refused"), [(1, False), (9, True)])
+def test_victim_outside_open_serials(number: int, is_refused: bool) -> None:
+    """While open numbers are missing, a VM with a lower one can be deleted. A higher one would be forgotten and used again."""
     members = (*SIX, a_member(9))
     fleet, seen = a_fleet(6), observed(members, serials=Serials(7, 9), scale_set=a_scale_set(9, 7))
     made = plan(fleet, seen, Memory(), NOW)
     tampered = replace(made, steps=(a_delete(f"web-{number:06d}"),))
-    assert violations(fleet, seen, tampered) == ()
+    assert bool(violations(fleet, seen, tampered)) is is_refused
 
 
 def test_unknown_locks() -> None:

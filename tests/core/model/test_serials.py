@@ -299,10 +299,10 @@ def test_adopted_name_has_no_open_serial() -> None:
 
 
 def test_only_open_serials_block_deletion() -> None:
-    """VMs with numbers below or above the open ones may be deleted."""
+    """VMs with numbers below the open ones may be deleted. A higher number joins the open ones."""
     found = observed_with(1, 3, 4, floor=2, following=4)
     blockers = find_deletion_blockers(a_fleet(1), found, read_open_serials(a_fleet(1), found), NOW)
-    assert set(blockers.by_name) == {"web-000003"}
+    assert set(blockers.by_name) == {"web-000003", "web-000004"}
 
 
 @pytest.mark.parametrize(

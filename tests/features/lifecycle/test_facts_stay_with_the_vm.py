@@ -464,6 +464,19 @@ def test_rename_while_vms_lack_tags() -> None:
     assert web.images == {NEW: 2}
 
 
+def test_higher_number_outlasts_open_ones() -> None:
+    """If the restored tag has open numbers and lacks that of a VM, no later VM gets the name of this one."""
+    web = RunningFleet(replicas=3)
+    web.write_tags(web.tags | {tags.SERIALS: "2/3"})
+    web.new_process()
+    web.edit(replicas=2, scaleIn={"remove": [vm(3)]})
+    web.one_pass()
+    web.skip(10)
+    web.edit(replicas=3, scaleIn=None)
+    web.converge()
+    assert (web.names("delete"), web.names("create")) == ([vm(3)], [vm(4)])
+
+
 def test_renaming_of_mixed_pool_continues() -> None:
     """If only the VM with one template has got the new name of its pool, that with another follows without an approval."""
     web = RunningFleet(**pools(blue=1))
