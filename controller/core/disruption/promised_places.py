@@ -62,8 +62,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         return None
     pool, origin = _place(context, member)
     if member.name in _successors(context):
-        promise = _weakened_by_successors(context).get(member.name)
-        return refusal(context.topology, origin, promise, None) if promise else None
+        return _weakened_by_successors(context).get(member.name)
     if context.health[member.name] is not Answer.YES and _surplus(
         context, context.pools[member.name]
     ):
@@ -75,18 +74,19 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
 
 
 @once_per_context
-def _weakened_by_successors(context: PlanningContext) -> Mapping[str, str]:
-    """Return the promise that the successor of a VM would weaken, by the name of that VM.
+def _weakened_by_successors(context: PlanningContext) -> Mapping[str, Blocked]:
+    """Return that the successor of a VM would weaken a promise, by the name of that VM.
 
     A VM that is kept counts in its own place for the next ones. Otherwise two of which only one may go would keep each other.
     """
-    counts, found = _lasting(context), dict[str, str]()
+    counts, found = _lasting(context), dict[str, Blocked]()
     for member in reversed(context.by_phase.active):
         if successor := _successors(context).get(member.name):
             (pool, origin), target = _place(context, member), context.topology.domain_of(successor)
             before = moved(counts, pool, target, origin)
             if promise := _promises(context).broken_by_move(before, pool, origin, target):
-                found[member.name] = promise
+                home = _promises(context).homes(before, pool, origin)[0]
+                found[member.name] = refusal(context.topology, home, promise, None)
                 reason = context.disruption_records[member.name].reason
                 if reason and is_bound(context, member, reason):
                     counts = before
@@ -198,7 +198,8 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     ]
     if not (broken and broken[0] and all(broken)):
         return None
-    return refusal(topology, origin, broken[0], offers.refusal_in(topology.place_of(origin)))
+    home = _promises(context).homes(counts, pool.name, origin)[0]
+    return refusal(topology, home, broken[0], offers.refusal_in(topology.place_of(home)))
 
 
 def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:

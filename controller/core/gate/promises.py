@@ -93,7 +93,7 @@ class Promises:
 
     def broken_by_move(self, counts: Counts, pool: str, origin: str, target: str) -> str | None:
         """Name the promise that gets worse if a VM in ``origin`` is replaced by one in ``target``; None if none does."""
-        if target in self._homes(counts, pool, origin):
+        if target in self.homes(counts, pool, origin):
             return None
         return self.broken_by(counts, moved(counts, pool, origin, target), pool)
 
@@ -102,7 +102,7 @@ class Promises:
         before, after = dict(self._shortfalls(counts, pool)), self._shortfalls(changed, pool)
         return next((name for name, lacking in after if lacking > max(0, before[name])), None)
 
-    def _homes(self, counts: Counts, pool: str, origin: str) -> list[str]:
+    def homes(self, counts: Counts, pool: str, origin: str) -> list[str]:
         """Return the domains that are always right: the VM's own, or else the emptiest ones of its pool."""
         if origin in self.domains:
             return [origin]

@@ -59,9 +59,9 @@ class Awaited:
         return left
 
 
-def refusal(topology: Topology, origin: str, promise: str, cause: Blocked | None) -> Blocked:
-    """Say that a successor cannot be created where it keeps a promise, and what ends the wait."""
-    place = topology.name(origin)
+def refusal(topology: Topology, home: str, promise: str, cause: Blocked | None) -> Blocked:
+    """Say that a successor cannot be created in ``home``, where it keeps a promise, and what ends the wait."""
+    place = topology.name(home)
     words = (
         f"a successor outside {place} would weaken {promise}{f', and {cause.detail}' if cause else ''}; "
         f"add sizes, or give {place} up in spec.placement.exclude"
@@ -127,8 +127,9 @@ def _explained(
         return found
     promise = awaited.promises.broken_by_move(awaited.counts, pool, origins[0], closed[0])
     priority = Priority.SPOT if request.pool.spot else Priority.REGULAR
-    cause = request.offers.first_refusal(request.zone_of(origins[0]), priority)
-    return refusal(request.topology, origins[0], promise or "", cause)
+    home = awaited.promises.homes(awaited.counts, pool, origins[0])[0]
+    cause = request.offers.first_refusal(request.zone_of(home), priority)
+    return refusal(request.topology, home, promise or "", cause)
 
 
 def within(request: PlacementRequest, room: Mapping[str, int], why: str) -> PlacementRequest:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from providers.base import Priority
-from tests.features.lifecycle.test_promises import Web
+from tests.features.lifecycle.test_promises import THREE_ZONES, Web
 from tests.harness.running_fleet import NEW, pools, quick, vm
 
 pytestmark = pytest.mark.slow
@@ -44,3 +44,17 @@ def test_withdrawal_leaves_the_regular_base(replicas: int, base: int) -> None:
     web.run(10)
     regular = sum(one.priority is Priority.REGULAR for one in web.vms.values())
     assert (len(web.vms), regular) == (replicas, base)
+
+
+def test_advice_names_the_full_zone() -> None:
+    """If a VM in an excluded zone waits for its successor, the advice names the zone that lacks capacity, and ends the wait."""
+    web = Web(replicas=6, update=quick())
+    web.fill("2")
+    web.edit(placement={**THREE_ZONES, "exclude": ["1"]})
+    web.ask(*(name for name, one in web.vms.items() if one.zone == "1"))
+    web.run(30)
+    notes = [note for done in web.passes for note in done.report.plan.notes]
+    assert "give zone 2 up" in web.said
+    assert not any("give zone 1 up" in note for note in notes)
+    web.edit(placement={**THREE_ZONES, "exclude": ["1", "2"]})
+    web.until(lambda: "1" not in web.zones)
