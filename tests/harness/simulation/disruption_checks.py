@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from dataclasses import dataclass, field, replace
 from itertools import combinations
@@ -565,7 +566,9 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     }
     present = len(at.members) if fleet.quorum else len(vms[pool.name])
     wanted = sum(min(len(vms[part.name]), part.replicas) for part in group)
-    if present == wanted or not most_in_zone:
+    sizes = re.findall(r">(\d+)", at.set_tags.get(tags.VACATED, ""))
+    is_scaling_in = present != wanted or any(int(size) > count for size in sizes)
+    if not (is_scaling_in and most_in_zone):
         return 0
     zones = set(map(domain_of, at.members.values())) - fleet.placement.excluded
 
