@@ -242,8 +242,9 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
         had = {
             name: vm for name, vm in had.items() if all(name in at.serving for at in one.moments)
         }
+    created = [vm for vm in had.values() if vm.life.phase is not Phase.CREATE_FAILED]
     return sum(
-        max(0, other.replicas - sum(pool_of(one.fleet, vm) is other for vm in had.values()))
+        max(0, other.replicas - sum(pool_of(one.fleet, vm) is other for vm in created))
         for other in one.fleet.pools
         if other is not one.pool
     )
