@@ -49,11 +49,11 @@ def grow(context: PlanningContext, draft: PlanDraft, pools: Sequence[Pool]) -> N
 
 
 def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Member]) -> None:
-    if not context.surplus():
+    by_pool = [(pool, context.members_of(pool, active)) for pool in context.fleet.pools]
+    if all(len(members) <= pool.count for pool, members in by_pool):
         return
     gate = Gate(draft, ledger_for_scale_in(context, active))
-    for pool in context.fleet.pools:
-        members = context.members_of(pool, active)
+    for pool, members in by_pool:
         admitted: list[Proposal] = []
         for slot, member in _above_replicas(context, pool, members):
             why = f"slot {slot.key} is not needed for {pool.count} replicas; its disks and NICs are kept"

@@ -166,6 +166,15 @@ def test_all_spot_vms_deallocated() -> None:
     assert web.stalled == "Held"
 
 
+def test_empty_pool_loses_its_evicted_vm() -> None:
+    """A VM that is evicted when its pool is scaled to zero is deleted, although no running VM is surplus."""
+    web = SlotFleet(replicas=1, spot={"evictionPolicy": "Deallocate"})
+    web.evict(vm(1))
+    web.edit(replicas=0)
+    web.run(10)
+    assert web.names("delete") == [vm(1)]
+
+
 def test_record_of_a_large_fleet() -> None:
     """The tags have room for 1,000 slots after two zones were lost, and give the same disks back."""
     disks = {DiskName(Slot("data", n), lun, n % 3) for n in range(1, 1001) for lun in (0, 1)}
