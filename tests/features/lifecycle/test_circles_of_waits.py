@@ -187,6 +187,20 @@ def test_surge_passes_to_a_silent_vm() -> None:
     assert web.names("delete") == [by_pool["front"], by_pool["back"]]
 
 
+def test_silent_vm_without_surge_goes_first() -> None:
+    """If a refusal has narrowed the surge to the successor of another VM, a silent VM goes without one, and its zone gets the next."""
+    web = RunningFleet(update=quick(maxSurge=2, steps=[]))
+    web.missing = 1
+    web.skip(A_DAY)
+    until = web.region.clock.elapsed + 8 * 60
+    web.scenario(capacity=(CapacityLimit(1, web.vms[vm(2)].zone, until=until),))
+    web.ask(vm(1), vm(2))
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.converge(40)
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
 def test_silent_voter_gets_the_surge() -> None:
     """A restart that the majority refuses leaves the surge to a silent voter of another pool, whose vote it waits for."""
     web = RunningFleet(
