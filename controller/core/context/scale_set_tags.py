@@ -79,14 +79,16 @@ def after_pass(
     if current is None and not (has_records or (plan.set_up and observed.managed)):
         return _after_first_adoption(fleet, observed, plan)
     written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
-    if current is None or current.next < plan.reservation.next:
+    following = plan.reservation.next
+    if current is None or current.floor == current.next < following:
         # The tags were removed, or a VM has a higher number, which must outlast it.
         # Without the numbers, each pass would take the records for lost as well.
-        current = Serials(plan.reservation.floor, plan.reservation.next)
+        current = Serials(following, following)
         written |= {tags.SERIALS: f"{current.floor}/{current.next}", tags.FLEET: fleet.name}
     seen = observed if observed.serials == current else replace(observed, serials=current)
     if current.floor < current.next and _can_close(fleet, seen, plan, never_created, now):
-        written = {**_closed(fleet, written), tags.SERIALS: f"{current.next}/{current.next}"}
+        following = max(following, current.next)
+        written = {**_closed(fleet, written), tags.SERIALS: f"{following}/{following}"}
     written = _finished(_with_expired_entries(written, found, now), plan)
     return written if written != dict(found) else None
 

@@ -114,13 +114,15 @@ def read_open_serials(fleet: Fleet, observed: Observed) -> OpenSerials:
     scale_set = observed.scale_set
     prefix = tags.vm_prefix(fleet, scale_set.tags if scale_set else {})
     by_name = {member.name.lower(): member for member in observed.members}
+    # A higher number that has no VM is probably that of a deleted one, so it is not requested.
+    reserved_to = (observed.serials or serials).next
     missing: list[int] = []
     unlisted: list[int] = []
     for serial in range(serials.floor, serials.next):
         member = by_name.get(member_name(prefix, serial).lower())
-        if member is None:
+        if member is None and serial < reserved_to:
             missing.append(serial)
-        elif not member.listed:
+        elif member and not member.listed:
             unlisted.append(serial)
     retries_until = late_retries_until(observed, observed.observed_at)
     return OpenSerials(prefix, serials, tuple(missing), tuple(unlisted), retries_until)

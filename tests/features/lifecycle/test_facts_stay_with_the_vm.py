@@ -526,3 +526,15 @@ def test_approved_scale_in_spares_removed_pool() -> None:
     web.approve()
     web.run(30)
     assert max(blue) in web.serving
+
+
+def test_old_tag_opens_no_deleted_number() -> None:
+    """If an old tag with an open number is put back, the names of the VMs that were deleted since are not used again."""
+    web = RunningFleet(replicas=5)
+    web.edit(replicas=3, scaleIn={"remove": [vm(3), vm(4)]})
+    web.converge()
+    web.write_tags(web.tags | {tags.SERIALS: "2/3"})
+    web.new_process()
+    web.edit(replicas=4, scaleIn=None)
+    web.run(3)
+    assert web.names("create") == [vm(6)]
