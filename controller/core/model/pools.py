@@ -157,7 +157,12 @@ class _Assignment:
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
         self._origins: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
-        self._had_spot = {vm.pool for vm in members if vm.instance.priority is Priority.SPOT}
+        self._had_spot = {
+            name
+            for vm in members
+            if vm.instance.priority is Priority.SPOT
+            for name in (vm.pool, vm.instance.tags.get(FORMER_POOL, vm.pool))
+        }
         for member in members:
             if member.name in tagged:
                 name = tagged[member.name].name

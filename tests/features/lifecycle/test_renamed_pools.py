@@ -6,6 +6,7 @@ import pytest
 
 from controller.core.model import tags
 from providers.base import Priority, SingleDelete
+from providers.operations import TagChange
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
@@ -68,3 +69,15 @@ def test_fallback_follows_its_pool() -> None:
     web.edit(pools=[mixed | {"name": "front", "replicas": 2, "sizes": ["Standard_D4s_v5"]}, other])
     web.run(1)
     assert {web.vms[name].tags[tags.POOL] for name in before} == {"front"}
+
+
+def test_regular_share_follows_its_spot_vm() -> None:
+    """If only the Spot VM of a renamed and resized mix has got the new name, the Regular one follows, and joins no new pool."""
+    (mixed,), (other,) = pools(blue=2)["pools"], pools(NEW, db=1)["pools"]
+    mixed |= {"spot": {"baseRegular": 1}}
+    web = RunningFleet(**pools() | {"pools": [mixed]})
+    names = {one.priority: name for name, one in web.vms.items()}
+    web.by_hand(names[Priority.SPOT], TagChange({tags.POOL: "front", tags.FORMER_POOL: "blue"}))
+    web.edit(pools=[mixed | {"name": "front", "sizes": ["Standard_D4s_v5"]}, other])
+    web.run(1)
+    assert web.vms[names[Priority.REGULAR]].tags[tags.POOL] == "front"
