@@ -28,6 +28,7 @@ from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.placement import spread
 from controller.core.placement.spread import Layout
 from controller.core.protection import approvals, creation_stop, large_removal
+from controller.core.protection.approval_tokens import approved_tag
 from controller.core.protection.requested_removal import requested_removal
 from controller.core.requeue.next_observation import seconds_to_next_observation
 from controller.core.rollout import advance, outage, rollout_notes, steps
@@ -36,7 +37,7 @@ from controller.core.status.spec_match import is_released
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -162,7 +163,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
         set_up=set_up_record.new_tag_value(context, draft),
         approved=approvals.new_tag_value(
             approval,
-            _set_tags(context),
+            approved_tag(context.observed),
             context.now,
             complete=not (is_deleting or approvals.is_put_to_use(context, plan)),
             unfinished=approvals.is_unfinished(context, approvals.read_used(context)),
@@ -183,11 +184,6 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             *(() if is_passive else advance.new_records(context)),
         ),
     )
-
-
-def _set_tags(context: PlanningContext) -> Mapping[str, str]:
-    scale_set = context.observed.scale_set
-    return scale_set.tags if scale_set else {}
 
 
 def _spread_report(

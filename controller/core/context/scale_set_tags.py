@@ -11,6 +11,7 @@ from controller.core.model import interventions, manager, serials, tag_values, t
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import parse_serials
+from controller.core.protection.approval_tokens import approved_tag
 from controller.core.rollout import pause_record
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ def with_reservation(
     moment = now.isoformat(timespec="seconds")
     written = {
         **_base(fleet, found, now),
-        **({} if observed.exists else _first_approval(now)),
+        **(approved_tag(observed) if observed.exists else _first_approval(now)),
         tags.SERIALS: f"{reservation.floor_to}/{reservation.reserve_to}",
         tags.RESERVED_AT: moment,
         **_unavailable(memory),
@@ -78,7 +79,8 @@ def after_pass(
         return None
     if current is None and not (has_records or (plan.set_up and observed.managed)):
         return _after_first_adoption(fleet, observed, plan)
-    written = {**_base(fleet, found, now), **_unavailable(memory), **_from_plan(plan)}
+    written = _base(fleet, found, now) | approved_tag(observed)
+    written |= _unavailable(memory) | _from_plan(plan)
     following = plan.reservation.next
     if current is None or current.floor == current.next < following:
         # The tags were removed, or a VM has a higher number, which must outlast it.

@@ -5,7 +5,7 @@ labels or a reordered spec do not change it. The scale set's tag ``evenkeel-appr
 used approval before the first VM is deleted. The deletion may then continue for a day, in as many passes as needed.
 
 The counter of a new scale set starts at a number that depends on its creation time. So a token that was used for a deleted
-scale set is not valid for the next one with the same name.
+scale set is not valid for the next one with the same name. After a loss of the tags it starts anew in the same way.
 """
 
 from __future__ import annotations
@@ -21,12 +21,14 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import most_replicas
 from controller.core.autoscale.replicas import basis_of
 from controller.core.model.steps import Approval
-from controller.core.model.tags import FIRST_COUNT, number_of, parse_time
+from controller.core.model.tags import APPROVED, FIRST_COUNT, number_of, parse_time
 from controller.core.protection.limits import approval_token
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
+    from controller.core.model.observed import Member, Observed
     from controller.spec.values import Fleet
 
 VALID_FOR = timedelta(days=1)
@@ -80,6 +82,27 @@ class UsedApprovals:
         """Return the token under which a deletion may continue; empty if there is none."""
         is_valid = self.since is not None and now - self.since <= VALID_FOR
         return self.tokens[0] if is_valid and self.tokens else ""
+
+
+def approved_tag(observed: Observed) -> dict[str, str]:
+    """Return the tag ``evenkeel-approved``, if the scale set has it or has lost it."""
+    found = observed.scale_set.tags if observed.scale_set else {}
+    if APPROVED in found:
+        return {APPROVED: found[APPROVED]}
+    count = 0 if observed.serials else count_after_loss(observed.owned)
+    return {APPROVED: format_used(UsedApprovals(count))} if count else {}
+
+
+def count_after_loss(owned: Iterable[Member]) -> int:
+    """Return where a lost counter starts, which depends on the newest VM that Evenkeel has created; 0 if there is none.
+
+    At a fixed number, a token that was used after an earlier loss would be valid again. With the present time, the token that
+    a plan shows would not be valid any more when the tags are written.
+    """
+    newest = max(
+        (f"{vm.instance.created_at} {vm.name}" for vm in owned if not vm.adopted), default=""
+    )
+    return number_of(newest) if newest else 0
 
 
 def parse(value: str | None) -> UsedApprovals:

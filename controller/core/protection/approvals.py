@@ -20,6 +20,7 @@ from controller.core.protection.approval_tokens import (
     Cause,
     UsedApprovals,
     approval_for,
+    approved_tag,
     format_used,
     parse,
 )
@@ -99,8 +100,7 @@ def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
 
 def read_used(context: PlanningContext) -> UsedApprovals:
     """Return the approvals of the scale set. Adopting VMs ends the one in use, which was given without them."""
-    scale_set = context.observed.scale_set
-    used = parse(scale_set.tags.get(APPROVED) if scale_set else None)
+    used = parse(approved_tag(context.observed).get(APPROVED))
     return replace(used, since=None) if context.adopting else used
 
 

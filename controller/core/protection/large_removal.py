@@ -103,7 +103,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     """
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet)
-    tags = _tags(observed)
+    tags = {**_tags(observed), **approval_tokens.approved_tag(observed)}
     used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
     is_old = (
         record.waiting in approval_tokens.deletion_tokens(fleet, used.count)

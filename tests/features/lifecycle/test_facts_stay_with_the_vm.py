@@ -538,3 +538,19 @@ def test_old_tag_opens_no_deleted_number() -> None:
     web.edit(replicas=4, scaleIn=None)
     web.run(3)
     assert web.names("create") == [vm(6)]
+
+
+@pytest.mark.parametrize("minutes", [0, 3])
+def test_lost_tags_revive_no_approval(minutes: int) -> None:
+    """A token that was shown after one loss of the tags is valid, but does not approve the same deletion after the next loss."""
+    web = RunningFleet(replicas=12)
+    for _ in range(2):
+        web.edit(replicas=12)
+        web.converge()
+        web.write_tags({})
+        web.run(minutes)
+        web.edit(replicas=1)
+        web.one_pass()
+        assert web.plan.awaits_approval
+        web.approve()
+        web.converge()

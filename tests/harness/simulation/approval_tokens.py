@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import APPROVED
+from controller.core.model.snapshots import parse_serials, read_member
+from controller.core.model.tags import APPROVED, SERIALS
 from controller.core.protection import approval_tokens
 from controller.core.protection.limits import approval_token
+from providers.simulated.world.instances import all_shown
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet
@@ -18,8 +20,18 @@ def tokens_for(region: SimulatedRegion, fleet: Fleet, *, every: bool = False) ->
 
     ``every``: also those for deletions that always need an approval.
     """
-    scale_set = region.world.sets.get(fleet.ref.id.lower())
-    used = approval_tokens.parse(scale_set.tags.get(APPROVED) if scale_set else None)
-    first = approval_tokens.deletion_token(fleet, used.count)
-    others = approval_tokens.deletion_tokens(fleet, used.count) - {first} if every else ()
+    count = _counter(region, fleet)
+    first = approval_tokens.deletion_token(fleet, count)
+    others = approval_tokens.deletion_tokens(fleet, count) - {first} if every else ()
     return " ".join((approval_token(fleet), first, *sorted(others)))
+
+
+def _counter(region: SimulatedRegion, fleet: Fleet) -> int:
+    """Return the counter of approvals by which a plan would compute its token."""
+    scale_set = region.world.sets.get(fleet.ref.id.lower())
+    found = scale_set.tags if scale_set else {}
+    if APPROVED in found or parse_serials(found.get(SERIALS)):
+        return approval_tokens.parse(found.get(APPROVED)).count
+    shown = all_shown(region.world.vms.members(fleet.ref), region.clock, region.scenario)
+    members = (read_member(fleet.ref, instance) for instance in shown)
+    return approval_tokens.count_after_loss(vm for vm in members if vm.owned)
