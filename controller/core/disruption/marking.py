@@ -148,8 +148,14 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         return {}
     counted = (one for one in context.by_phase.active if one.name not in context.lost)
     surplus = Counter(context.pools[one.name].name for one in counted)
-    leaving = _broken_victims(context)
-    surplus -= Counter({pool.name: pool.count for pool in fleet.pools}) + leaving
+    surplus -= Counter({pool.name: pool.count for pool in fleet.pools})
+    works = [
+        one
+        for one in selection.active
+        if needs_substitute(context, one.candidate.reason, one.record.action)
+    ]
+    leaving = _broken_victims(context) | (_broken_leftovers(context, works) & surplus)
+    surplus -= leaving
     room: Counter[str | None] = Counter(
         {
             pool.name: proven_surge.limit(context.memory, pool.name, budget_of(fleet, pool).surge)
@@ -157,11 +163,6 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         }
     )
     room[None] = fleet_budget(fleet).surge
-    works = [
-        one
-        for one in selection.active
-        if needs_substitute(context, one.candidate.reason, one.record.action)
-    ]
     found: dict[str, Reason] = {}
     others: list[Work] = []
     for work in works:
@@ -196,6 +197,17 @@ def _broken_victims(context: PlanningContext) -> Counter[str]:
         for name, record in context.disruption_records.items()
         if record.reason is Reason.SCALE_IN and name in context.pools
         if context.health[name] is Answer.NO
+    )
+
+
+def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
+    """Count the unhealthy successors of VMs that stay. Work that took one for its substitute would wait until it is repaired."""
+    staying = context.pools.keys() - {work.member.name for work in works}
+    return Counter(
+        context.pools[vm.name].name
+        for vm in context.by_phase.unhealthy
+        if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
+        if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
     )
 
 

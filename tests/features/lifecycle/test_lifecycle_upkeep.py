@@ -399,3 +399,16 @@ def test_old_move_frees_no_place() -> None:
     web.edit(placement={"zones": ["1"]})
     web.run(20)
     assert web.names("restart") == [vm(4)]
+
+
+def test_broken_successor_is_no_substitute() -> None:
+    """A restart gets a substitute of its own if the surplus VM is the unhealthy successor of a VM that stays after all."""
+    web = RunningFleet(update=quick(maxSurge=2))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(vm(4))
+    web.run(3)
+    web.hold(vm(1))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
+    web.until(lambda: web.sent("restart"), 20)
+    assert web.names("delete") == [vm(4)]
