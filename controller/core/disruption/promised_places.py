@@ -24,7 +24,7 @@ from controller.core.rollout import advance, failures, members, outage, second_t
 from controller.core.stateful.names import has_wanted_slot
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import Decisions, PlanningContext
@@ -393,6 +393,11 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
             found[old] = member
             surplus[pool.name] -= 1
     return found
+
+
+def succeeded_by_others(context: PlanningContext, names: Collection[str]) -> set[str]:
+    """Return the VMs that are being replaced and have a successor which is not one of these."""
+    return {old for old, new in _successors(context).items() if new.name not in names}
 
 
 def _place(context: PlanningContext, member: Member) -> tuple[str, str]:

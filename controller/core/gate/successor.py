@@ -74,6 +74,8 @@ def _refusal(
     pool = context.pools[member.name]
     # A creation may still be refused, so such a VM is placed again.
     removed = {member.name, *leaving, *(vm.name for vm in context.by_phase.creating)}
+    # The successor of another VM is not this one's: that VM goes too.
+    removed |= promised_places.succeeded_by_others(context, removed)
     absent = removed | context.lost
     staying = [vm for vm in context.by_phase.active if vm.name not in absent]
     lacking = {
@@ -85,7 +87,9 @@ def _refusal(
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]
     # A successor may be only where it keeps the promises, also if the VM is deleted first.
-    replacing = {**dict.fromkeys((member.name, *leaving), reason), **context.decisions.replacing}
+    # Marked VMs without a successor stay in this trial, so their places are not free.
+    marked = context.decisions.replacing
+    replacing = {name: marked.get(name, reason) for name in (member.name, *leaving)}
     decisions = promised_places.with_replacing(context, context.decisions, replacing)
     trial = Trial(replace(_after_removal(context, member, gone), decisions=decisions), staying)
     target = _target(context, pool, reason)

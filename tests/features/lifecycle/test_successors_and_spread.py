@@ -58,3 +58,30 @@ def test_advice_names_the_full_zone() -> None:
     assert not any("give zone 1 up" in note for note in notes)
     web.edit(placement={**THREE_ZONES, "exclude": ["1", "2"]})
     web.until(lambda: "1" not in web.zones)
+
+
+def test_full_zone_keeps_its_vm() -> None:
+    """Despite ``maxUnavailable``, a VM whose successor Azure has refused does not go on account of the successor of another."""
+    web = Web(update=quick(maxUnavailable=1, maxSurge=1))
+    zone = str(web.vms[vm(2)].zone)
+    web.fill(zone)
+    web.edit(replicas=6)
+    web.run(1)
+    web.edit(replicas=3)
+    web.converge()
+    web.run(5)
+    web.ask(*web.vms)
+    web.run(12)
+    assert {vm(1), vm(2), vm(3)} & web.vms.keys() == {vm(2)}
+
+
+def test_marked_vm_lends_no_place() -> None:
+    """A VM in a zone that has refused all sizes stays, although a marked VM in another zone could get a successor."""
+    sizes = ["Standard_D2s_v5", "Standard_D2as_v5"]
+    web = Web(sizes=sizes, update=quick(maxUnavailable=1, maxSurge=2))
+    web.pass_seconds, web.missing = 120, 2
+    web.fill(str(web.vms[vm(2)].zone))
+    web.edit(replicas=5)
+    web.ask(vm(2), vm(3))
+    web.run(14)
+    assert {vm(2), vm(3)} & web.vms.keys() == {vm(2)}
