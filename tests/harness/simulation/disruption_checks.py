@@ -108,7 +108,6 @@ class DisruptionChecker(InvariantChecker):
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
-        dropped_places: By how many VMs the count of each fleet has fallen while places waited for successors.
         moved_between_pools: How many VMs each fleet has got while an edit was taking others from a pool.
     """
 
@@ -119,7 +118,6 @@ class DisruptionChecker(InvariantChecker):
         self.stopped: dict[str, float] = {}
         self.asked: set[tuple[str, Action]] = set()
         self.wiped: set[str] = set()
-        self.dropped_places: Counter[str] = Counter()
         self.disrupted: set[str] = set()
         self.updated_at: dict[str, float] = {}
         self.before_update: dict[str, Moment] = {}
@@ -472,8 +470,6 @@ class DisruptionChecker(InvariantChecker):
             self._creations_begun(fleet, written)
         if tags.SERIALS not in before:
             self._forget_operations(fleet)
-        if "=" in before.get(tags.VACATED, ""):
-            self._note_dropped_places(fleet, written)
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
@@ -489,14 +485,6 @@ class DisruptionChecker(InvariantChecker):
             elif one:
                 # The VM lacked its tags when its drain was recorded.
                 self.drains_begun.setdefault(name, one.moments[0].at)
-
-    def _note_dropped_places(self, fleet: Fleet, written: Mapping[str, str]) -> None:
-        """A lower count takes empty places first, because the VMs that serve are needed."""
-        now = self.moment(fleet.ref)
-        moments = now, replace(now, set_tags=written)
-        was, wanted = (with_most_vms(fleet, [moment]).replicas for moment in moments)
-        vacated = now.set_tags[tags.VACATED].count("=")
-        self.dropped_places[fleet.ref.name] += min(vacated, max(0, was - wanted))
 
     def _forget_operations(self, fleet: Fleet) -> None:
         """When lost tags are written again, nothing shows an operation that the spec lacks and that no VM still needs."""

@@ -623,15 +623,13 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
 def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted.
 
-    Each lost VM may have moved: its zone has one less, and another one more. So may an empty place that a lower count has taken,
-    but only for ``maxSkew``, which a scale-in does not keep: docs/concepts/placement.md, "Promises".
+    Each lost VM may have moved: its zone has one less, and another one more.
     """
     moved = len(it.world.checker.lost_vms(it.fleet, it.now))
-    dropped = it.world.checker.dropped_places[it.fleet.ref.name]
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
-        excused = 2 * (moved + dropped) if promise.startswith("maxSkew") else moved
-        if excess > max(0, was.get(promise, 0)) + excused:
+        by_lost_vms = moved * (2 if promise.startswith("maxSkew") else 1)
+        if excess > max(0, was.get(promise, 0)) + by_lost_vms:
             zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
 
