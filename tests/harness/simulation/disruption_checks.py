@@ -566,7 +566,8 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     }
     present = len(at.members) if fleet.quorum else len(vms[pool.name])
     wanted = sum(min(len(vms[part.name]), part.replicas) for part in group)
-    sizes = re.findall(r">(\d+)", at.set_tags.get(tags.VACATED, ""))
+    stored = re.findall(r"(\S*)>(\d+)", at.set_tags.get(tags.VACATED, ""))
+    sizes = (size for name, size in stored if fleet.quorum or name == pool.name)
     is_scaling_in = present != wanted or any(int(size) > count for size in sizes)
     if not (is_scaling_in and most_in_zone):
         return 0
