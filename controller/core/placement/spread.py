@@ -7,7 +7,8 @@ in such an order that the spread is as even as possible after each of them.
 Criteria for adding, the most important first: an even spread of the VMs of the pool over the domains; of all VMs of the
 fleet over the domains; over the fault domains inside each zone; of each priority over the domains; of the running VMs
 over the domains; the fleet's own order of domains; finally Regular VMs where Regular ones are being replaced. Criteria for
-deleting: first the ``tier`` of each VM, then the same criteria, with the mix of priorities before the spread of each priority, and VMs with an older template first.
+deleting: first the ``tier`` of each VM, then the same criteria, with the mix of priorities before the spread of each
+priority, and VMs with an older template first.
 
 The result is optimal (see ``min_cost_flow``), also with locked VMs, full domains and caps. The tests compare it with
 brute force.
