@@ -141,8 +141,8 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     # Unlike other work that can wait, a replacement whose successor can be created makes a repair needless.
     can_wait = reason in OPTIONAL and candidate.action is Action.REPLACE
     cures = can_wait and is_down and is_possible and not successor.obstacle(context, candidate)
-    is_outdated_and_down = reason is Reason.DRIFTED and is_down
-    has_broken_template = reason is Reason.FAILED or is_outdated_and_down
+    is_given_up = is_down or context.availability[member.name].is_overdue(context.now)
+    has_broken_template = reason is Reason.FAILED or (reason is Reason.DRIFTED and is_given_up)
     # A process that has the earlier template may be doing the work.
     lacks_template = candidate.obstacle and candidate.obstacle.reason is Prevented.TEMPLATE_UNKNOWN
     is_in_hand = is_possible or (has_begun and lacks_template)

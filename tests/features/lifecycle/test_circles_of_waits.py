@@ -49,6 +49,18 @@ def test_silent_vm_needs_no_turn() -> None:
     assert (web.names("restart"), web.stalled) == ([vm(3)], "NotServing")
 
 
+def test_rollout_replaces_silent_restarted_vm() -> None:
+    """A VM that has not served since an operation is replaced by a later rollout, as an unhealthy one is."""
+    web = RunningFleet(update=NO_SURGE)
+    web.skip(30)
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.edit(operations=[RESTART])
+    web.until(lambda: web.stalled, 40)
+    web.edit(NEW)
+    web.converge()
+    assert (web.names("delete")[0], web.images) == (vm(3), {NEW: 3})
+
+
 def test_silent_vm_takes_the_step() -> None:
     """A VM that stays without a health report takes the step of a rollout from a marked one that waits for it."""
     web = RunningFleet(update=NO_SURGE)
