@@ -176,9 +176,11 @@ def _replacements(
 
 
 def _uncreated(fleet: Fleet, members: Collection[Member], plan: Plan, now: datetime) -> int:
-    """Count the VMs that pools cannot get. A VM that has a substitute does not wait for those of another pool."""
-    names = {member.name for member in members}
-    if len(fleet.pools) == 1 or all(vm.instance.tags.get(REPLACES) not in names for vm in members):
+    """Count the VMs that pools cannot get. A VM that has a substitute which runs and stays does not wait for those of another pool."""
+    names, victims = {member.name for member in members}, set(plan.victims)
+    substitutes = (vm for vm in members if vm.instance.tags.get(REPLACES) in names)
+    staying = (vm for vm in substitutes if vm.name not in victims and _is_on(vm.instance, now))
+    if len(fleet.pools) == 1 or not any(staying):
         return 0
     made = (vm for vm in members if vm.instance.provisioning_state is ProvisioningState.SUCCEEDED)
     present = Counter(vm.pool or "" for vm in made if _counts(vm.instance, now))

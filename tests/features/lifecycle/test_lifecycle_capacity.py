@@ -8,7 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core import guard
 from controller.core.model import tags
+from controller.core.model.reasons import Reason
+from controller.core.model.steps import Delete, Victim
 from controller.engine.reconciler import reconcile_once
 from controller.formats.views.disruption_rows import substitute_sentences
 from controller.formats.views.observed_fleet import ObservedFleet
@@ -138,6 +141,21 @@ def test_surplus_outlasts_its_unready_successor() -> None:
     web.one_pass()
     web.run(15)
     assert len(web.serving) == 2
+
+
+def test_guard_counts_no_deleted_substitute() -> None:
+    """The guard does not excuse the missing VM of another pool for a substitute that the same plan deletes."""
+    spec = _with_pool(pools(front=1, back=1), 1, sizes=[OTHER])
+    web = RunningFleet(update=quick(maxUnavailable=0), **spec)
+    web.scenario(quotas={OTHER_FAMILY: 2})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.edit(**_with_pool(pools(front=0, back=2), 1, sizes=[OTHER]))
+    report = web.preview()
+    both = Delete(Reason.ASKED, (Victim(vm(1), ""), Victim(vm(3), "")), inferred=False)
+    seen, made = report.observed, replace(report.plan, steps=(both,))
+    found = guard.check(web.fleet, seen, made, seen.observed_at)
+    assert "only 1 running VMs would be left after replacements; 2 are desired" in found
 
 
 def test_edit_to_a_full_subnet() -> None:
