@@ -215,9 +215,17 @@ def awaits_move(context: PlanningContext, active: Sequence[Member], pool: Pool) 
 
 def owed_promise(context: PlanningContext, pool: Pool) -> Survival | None:
     """Return the promise that a scale-in has yet to keep, although it has no surplus VM that waits for the move."""
-    earlier = read_vacated(context.observed).sizes[pool.name]
+    earlier = _stored_sizes(context)[pool.name]
     wanted = context.fleet.count if context.fleet.quorum else pool.count
     return _without_places(context, context.by_phase.active, pool) if earlier > wanted else None
+
+
+def _stored_sizes(context: PlanningContext) -> Counter[str]:
+    """Return the earlier size of each pool. With ``quorum``, the first pool stands for all, whichever was the first then."""
+    sizes = read_vacated(context.observed).sizes
+    if not (sizes and context.fleet.quorum):
+        return sizes
+    return Counter({context.fleet.pools[0].name: max(sizes.values())})
 
 
 def _without_places(context: PlanningContext, vms: Sequence[Member], pool: Pool) -> Survival | None:
@@ -235,10 +243,10 @@ def earlier_sizes(
 ) -> Counter[str]:
     """Return the sizes to store after the deletions of a plan, so that a lower count can still get its moves.
 
-    A vacancy needs them because the count may fall before it is filled. With ``quorum``, the first pool stands for all.
+    A vacancy needs them because the count may fall before it is filled.
     """
     fleet, by_phase = context.fleet, context.by_phase
-    stored, found = read_vacated(context.observed).sizes, Counter[str]()
+    stored, found = _stored_sizes(context), Counter[str]()
     if not (stored or deleted or vacated) or not _has_promise(fleet):
         return found
     outside, gone = by_phase.outside if fleet.quorum else (), {vm.name for vm in deleted}

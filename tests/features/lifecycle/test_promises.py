@@ -620,6 +620,21 @@ def test_owed_move_delays_no_missing_vm() -> None:
     assert web.zones == Counter("123")
 
 
+def test_owed_move_survives_reordered_pools() -> None:
+    """A move that waits for a full zone still follows after the pools of the voters have changed their order in the spec."""
+    web = Web(**pools(a=2, b=2), quorum={})
+    alone, zone = only_vm_of_a_zone(web)
+    counts = {"a": 2, "b": 2} | {web.vms[alone].tags[tags.POOL]: 1}
+    web.region.make_unhealthy(alone)
+    web.run(20)
+    web.fill(zone, minutes=15)
+    web.edit(**pools(**counts))
+    web.until(lambda: web.stalled, 10)
+    web.edit(**pools(b=counts["b"], a=counts["a"]))
+    web.converge()
+    assert web.zones == Counter("123")
+
+
 def test_replacement_moves_no_other_voter() -> None:
     """Without a lower count, voters that found a zone full stay where they are when another one is replaced."""
     web = Web(replicas=3, quorum={}, update=quick(maxUnavailable=1, maxSurge=0))
