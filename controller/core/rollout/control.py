@@ -83,6 +83,12 @@ def _is_only_restart(progress: Progress) -> bool:
     return progress.state is State.ROLLING and progress.oldest > 0 and not progress.has_earlier
 
 
+def _has_no_proof(progress: Progress) -> bool:
+    """Whether the template of the spec is untried, or only a restart that has not ended tries it."""
+    is_on_trial = _is_only_restart(progress) and progress.good == progress.target
+    return progress.is_untried or (is_on_trial and progress.is_new)
+
+
 def refusal(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
     """Return why a command cannot be carried out, or an empty text."""
     progress = {
@@ -116,6 +122,10 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
     match command:
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
+        case Command.UNDO if _is_only_restart(progress) and _has_no_proof(progress):
+            # Done would count as a trial of the template, and let later waves begin.
+            idle = Progress(progress.key, progress.target, State.IDLE, pause=progress.pause)
+            return replace(idle, edit=progress.edit, baseline=progress.baseline, is_new=True)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1
             image = progress.image or progress.good_image
@@ -155,7 +165,7 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         image=progress.image if is_followed else "",
         is_followed=is_followed,
         good_image=good_image,
-        is_new=good != progress.target,
+        is_new=good != progress.target or _has_no_proof(progress),
         before=edits.older_below(context, pool, progress),
         edit=edits.next_edit(advance.advance(context)),
         baseline=progress.baseline,

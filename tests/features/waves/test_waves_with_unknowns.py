@@ -190,3 +190,18 @@ def test_wave_without_record_holds_later_ones() -> None:
     world.edit("dev", template=template(NEW), update=quick(0))
     found = [(world.fleets["dev"], world.reports["dev"].observed.scale_set.tags)]
     assert build_overview(DEV_FIRST, found, world.region.clock.now).edit_obstacle(1)
+
+
+@pytest.mark.parametrize("restarts", [1, 2])
+def test_undone_restart_proves_no_template(restarts: int) -> None:
+    """A restart that is undone before a VM has served with the template lets no later wave begin."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("dev", update=None)
+    world.run(2)
+    world.edit("dev", "prod", template=template(NEW), update=quick(0))
+    world.run(2)
+    for command in (*["restart"] * restarts, "undo"):
+        world.command("dev", command)
+    world.run(8)
+    assert (world.images("dev"), world.images("prod")) == ([OLD], [OLD])
+    assert "`rollout restart` would try: dev" in world.waits("prod")
