@@ -59,7 +59,7 @@ _SCALE_IN = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 def done_to(one: Disruption) -> str:
     """Return what happens to a VM, as the word after "is": ``replaced``, ``restarted``."""
     if one.reason is Reason.DRAIN_ENDED:
-        return "put back into service"
+        return "out of service" if one.stage is Stage.RESTING else "put back into service"
     if one.stage is Stage.RESTING and one.waits and one.waits.reason is Prevented.PATCHES_FAILED:
         return "not fully patched"
     if one.is_kept:
@@ -73,10 +73,10 @@ def describe(one: Disruption, now: datetime | None, *, plural: bool = False) -> 
     if one.stage is Stage.RESTORING:
         return f"{verb} being put back into service{waits}"
     if one.stage is Stage.RESTING or is_watched(one):
-        is_asked = one.reason is Reason.ASKED
+        is_lasting = one.reason in {Reason.ASKED, Reason.DRAIN_ENDED}
         return (
             f"{verb} {done_to(one)}{waits}"
-            if is_asked
+            if is_lasting
             else f"{'were' if plural else 'was'} {done_to(one)}{waits}"
         )
     if one.stage is Stage.DRAINING and one.action is not Action.DRAIN:

@@ -14,6 +14,7 @@ from controller.core.model.serials import member_name, read_open_serials
 from controller.core.model.tags import ROLE
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.network_preflight import backend_pools_in
+from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import versions
 from controller.core.rollout.member_tags import differing_tags
 from controller.core.rollout.progress import State, key_of_pool, read_progress
@@ -85,8 +86,12 @@ def backends_to_read(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
 
 
 def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
-    """Return the VMs that a hook may have drained without a record. Nothing shows which, so after a loss of the tags that is all."""
-    if not (fleet.drain and fleet.drain.hooks and tag_values.may_be_lost(observed)):
+    """Return the VMs that a hook may have drained without a record. Nothing shows which, so after a loss of the tags that is all.
+
+    A fleet that is only observed calls no hook, so the doubt would last and none of its VMs would count as ready.
+    """
+    can_cancel = fleet.drain and fleet.drain.hooks and not is_observe_only(fleet)
+    if not (can_cancel and tag_values.may_be_lost(observed)):
         return frozenset()
     return frozenset(member.name for member in backends_to_read(fleet, observed))
 

@@ -15,6 +15,7 @@ from controller.spec.values import Action
 from providers.base import TagChange, TrafficChange
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Transient
 from providers.middleware import Middleware
+from providers.operations import PowerOperation
 from providers.simulated.region_file import encode
 from providers.simulated.world.scenario import (
     BadTemplate,
@@ -631,3 +632,25 @@ def test_lost_drain_of_hook_is_undone(replicas: int, failures: int) -> None:
     phases = [one.call.phase for one in web.hooks.called if one.call.member == vm(replicas)]
     assert phases.count(HookPhase.CANCEL) > failures
     assert (web.requests, web.disruption_records) == ([], {})
+
+
+def test_suspended_fleet_serves_without_tags() -> None:
+    """A suspended fleet that loses its tags stays ready, and its hooks get ``Cancel`` when the suspension ends."""
+    web = RunningFleet({"consul": HookResult.DONE}, drain=HOOK)
+    web.edit(suspend=True)
+    web.write_tags({})
+    web.run(5)
+    assert "3 VMs ready" in web.said
+    web.edit(suspend=None)
+    web.converge(5)
+    assert [one.call.phase for one in web.hooks.called] == [HookPhase.CANCEL] * 3
+
+
+def test_stopped_vm_awaits_its_cancel() -> None:
+    """After a loss of the tags, a stopped VM is not said to be back in service."""
+    web = RunningFleet({"consul": HookResult.DONE}, drain=HOOK)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(3)
+    web.write_tags({})
+    web.run(3)
+    assert f"{vm(1)} is out of service; its drain is undone when it runs again" in web.said
