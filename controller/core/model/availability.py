@@ -34,7 +34,10 @@ CREATION_TIMEOUT = timedelta(minutes=30)
 """A creation that takes longer has failed: Azure gives the guest 20 minutes, and allocating a host takes less."""
 
 SHORTEST_RUN = timedelta(minutes=2)
-"""Creating a VM, deallocating it and failing to start it again takes longer than this."""
+"""An estimate of the time to create a VM, deallocate it and fail to start it again.
+
+Azure reports a failed creation and a failed start with the same codes, and documents the power state after neither.
+"""
 
 MAX_DOUBTFUL_CREATION_AGE = timedelta(days=15)
 """An older VM has run, even if Azure shows its creation as failed or unfinished: otherwise it would have been replaced.
