@@ -300,8 +300,9 @@ class Events:
 
     def _wipe_tags(self, ref: ScaleSetRef) -> bool:
         world = self._world
-        # A known limit: without ``drain`` in the spec, only its record tells of a drain (docs/concepts/disruptions.md).
-        if world.desired[ref.name].traits.drain is None and world.checker.moment(ref).drained:
+        # Only the tags name a hook that has drained a VM and that the spec no longer has.
+        by_hook = any(vm.name in world.hooks.drained for vm in world.checker.members(ref))
+        if by_hook and world.desired[ref.name].traits.drain is None:
             return False
         self.store_set_tags(ref, dict(neighbour.TAGS))
         world.checker.tags_wiped(ref)

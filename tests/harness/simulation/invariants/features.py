@@ -191,7 +191,8 @@ def waves_keep_their_order(
         return
     image = image_in(request.document)
     earlier = world.spec_of(world.refs[0])
-    if earlier is None or truth.wiped:
+    # A fleet that has lost its tags no longer knows that its rollout waits.
+    if earlier is None or change.ref.name in truth.wiped:
         return
     earlier = with_latest_image(earlier, lambda _: world.events.latest_image)
     is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)
