@@ -201,13 +201,19 @@ def _broken_victims(context: PlanningContext) -> Counter[str]:
 
 
 def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
-    """Count the unhealthy successors of VMs that stay. Work that took one for its substitute would wait until it is repaired."""
+    """Count the unhealthy successors of VMs that stay. Work that took one for its substitute would wait until it is repaired.
+
+    A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
+    """
     staying = context.pools.keys() - {work.member.name for work in works}
+    down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
+    taken = {context.pools[name].name for name in down}
     return Counter(
         context.pools[vm.name].name
         for vm in context.by_phase.unhealthy
         if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
         if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
+        if context.pools[vm.name].name not in taken
     )
 
 
