@@ -243,7 +243,8 @@ def earlier_sizes(
 ) -> Counter[str]:
     """Return the sizes to store after the deletions of a plan, so that a lower count can still get its moves.
 
-    A vacancy needs them because the count may fall before it is filled.
+    A vacancy needs them because the count may fall before it is filled, or a successor may stay beside its VM and use up
+    the count.
     """
     fleet, by_phase = context.fleet, context.by_phase
     stored, found = _stored_sizes(context), Counter[str]()
@@ -256,11 +257,12 @@ def earlier_sizes(
         left = [vm for vm in (*own, *outside) if vm.name not in gone]
         wanted = sum(part.count for part in group)
         # A substitute is no surplus: without it, a fleet is what it was before.
-        before = len(own) + len(outside) - len(find_doubles(context, own))
+        doubles = len(find_doubles(context, own))
+        before = len(own) + len(outside) - doubles
         after = len(left) - len(find_doubles(context, [vm for vm in own if vm.name not in gone]))
         lacks_places = _without_places(context, left, pool) is not None
         if any(name == part.name for name, _ in vacated for part in group):
-            found[pool.name] = wanted
+            found[pool.name] = wanted + doubles
         if lacks_places and after <= wanted < before and not is_scale_in_unapproved(context):
             found[pool.name] = before
         # The VM of a move may still fail.

@@ -2,7 +2,7 @@
 
 ``web:2=3`` says that pool ``web`` had three VMs in domain 2 when one was deleted before its successor ran. ``2!`` says that a VM of
 domain 2 did not serve when a rollout deleted it. ``web>4`` says that pool ``web``, or with ``quorum`` the fleet, had four VMs
-before such a deletion: if fewer are wanted, that scale-in is not over until it keeps its promise.
+with the deleted one: if fewer are wanted, that scale-in is not over until it keeps its promise.
 """
 
 from __future__ import annotations

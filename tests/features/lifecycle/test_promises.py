@@ -635,6 +635,25 @@ def test_owed_move_survives_reordered_pools() -> None:
     assert web.zones == Counter("123")
 
 
+@pytest.mark.parametrize("promise", PROMISES)
+def test_withdrawn_successor_ends_no_vacancy(promise: str) -> None:
+    """If a successor stays beside its held VM while a full zone lacks one, that zone gets its VM later, and the successor goes."""
+    web = Web(**PROMISES[promise], update=quick(maxUnavailable=1, maxSurge=1))
+    zone = str(web.vms[vm(1)].zone)
+    web.ask(vm(1))
+    web.fill("1", "2", "3")
+    web.until(lambda: web.sent("delete"))
+    web.fill(zone, minutes=40)
+    web.until(lambda: vm(1) not in web.vms)
+    web.ask(vm(2))
+    web.until(lambda: any(one.tags.get(tags.REPLACES) == vm(2) for one in web.vms.values()))
+    web.hold(vm(2))
+    web.run(120)
+    assert web.zones == Counter("123")
+    assert {vm(2), vm(3)} < web.vms.keys()
+    assert tags.VACATED not in web.tags
+
+
 def test_replacement_moves_no_other_voter() -> None:
     """Without a lower count, voters that found a zone full stay where they are when another one is replaced."""
     web = Web(replicas=3, quorum={}, update=quick(maxUnavailable=1, maxSurge=0))
