@@ -255,7 +255,7 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(
             DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
         )
-    in_hand = _in_hand(plan)
+    in_hand = _in_hand(plan) | _may_be_spared(plan)
     stuck = (
         work
         for work in plan.disruptions
@@ -266,6 +266,15 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
         yield _stall_of(first, first.waits, observed.observed_at)
+
+
+def _may_be_spared(plan: Plan) -> set[str]:
+    """Return the victims of a scale-in that may be needed again, because another VM of their pool is on its way out."""
+    removals = [work for work in plan.disruptions if work.action is Action.REPLACE]
+    pools = {work.pool for work in removals if work.is_in_flight or work.instance in plan.victims}
+    return {
+        work.instance for work in removals if work.reason is Reason.SCALE_IN and work.pool in pools
+    }
 
 
 def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:

@@ -224,6 +224,25 @@ def test_busy_scale_in_keeps_the_surge() -> None:
     assert stall_before(web, lambda: vm(3) in web.names("restart")) is None
 
 
+def test_stuck_victim_that_is_spared() -> None:
+    """The overdue drain of a scale-in stalls nothing while the replacement of another VM is about to end that scale-in."""
+    web = WorkerFleet(update=quick(maxSurge=1, maxUnavailable=1))
+    web.edit(replicas=2)
+    web.until(lambda: web.closed)
+    (victim,) = web.closed
+    other = min(web.vms.keys() - {victim})
+    web.jobs = {victim: None, other: 1}
+    web.run(5)
+    web.region.make_unhealthy(victim)
+    web.run(15)
+    web.ask(other)
+    later = web.minute + 20
+    assert stall_before(web, lambda: web.minute > later) is None
+    web.jobs = {victim: None}
+    assert stall_before(web, lambda: web.sent("delete")) is None
+    assert web.names("delete") == [other]
+
+
 def test_job_hides_no_lack_of_capacity() -> None:
     """The end of a job in another pool gives no capacity to a substitute, so that fleet is stalled meanwhile."""
     web = WorkerFleet(update={"maxSurge": 3}, **pools(a=1, b=2))
