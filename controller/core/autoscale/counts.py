@@ -128,7 +128,7 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         existing, asked_for = existing + started, asked_for + started
     for pool in fleet.pools:
         entry, size = stored.get(pool.name), asked_for[pool.name]
-        if entry and _is_outdated(fleet, pool, entry, size, created_at):
+        if entry and _is_outdated(fleet, pool, entry, size, members, created_at):
             state = replace(entry.state, count=size, since=None, override=None)
             stored[pool.name] = entry.with_state(state)
     # Without an entry, the pool has had ``replicas`` so far, or rules that are lost with the tags. Both may have wanted all its VMs.
@@ -158,12 +158,21 @@ def _newer_than_tags(observed: Observed) -> datetime | None:
 
 
 def _is_outdated(
-    fleet: Fleet, pool: Pool, entry: PoolCount, size: int, created_at: datetime | None
+    fleet: Fleet,
+    pool: Pool,
+    entry: PoolCount,
+    size: int,
+    members: Sequence[Member],
+    created_at: datetime | None,
 ) -> bool:
     """Whether an autoscaled pool has grown since its entry: a tool has restored the tags, or a version without them has scaled it."""
     if pool.autoscale is None or size <= entry.count:
         return False
-    additional = fleet.limits.overshoot + fleet.update.max_surge.rounded_up(entry.highest)
+    # An earlier spec may have allowed a larger surge.
+    originals = {vm.name for vm in members if (vm.pool or "") == pool.name}
+    substitutes = sum(vm.instance.tags.get(tags.REPLACES) in originals for vm in members)
+    surge = max(substitutes, fleet.update.max_surge.rounded_up(entry.highest))
+    additional = fleet.limits.overshoot + surge
     since = entry.state.since
     has_newer_vm = created_at is not None and since is not None and since < created_at
     return has_newer_vm or size > entry.highest + warm_members(pool) + additional

@@ -9,7 +9,7 @@ import pytest
 from controller.core.model import tags
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
-from tests.harness.running_fleet import SIZES, template
+from tests.harness.running_fleet import SIZES, quick, template
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 pytestmark = pytest.mark.slow
@@ -113,6 +113,21 @@ def test_restored_tags_stop_no_vm(warm: int) -> None:
     assert (web.serving, web.recorded()) == (serving, 5)
     web.needs = 4
     web.reach(4, minutes=30)
+
+
+def test_leftover_substitutes_raise_no_count() -> None:
+    """The substitutes of work that an edit has ended, along with its large surge, do not count as a scale-out."""
+    web = ScalingFleet(8, autoscale=autoscale(), update=quick(maxSurge="100%", steps=[]))
+    web.reach(8)
+    web.edit(operations=[{"id": "restart", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.vms) == 16)
+    web.hold(*web.vms)
+    web.edit(operations=None, update=None)
+    web.needs = None
+    web.run(10)
+    web.hold(*web.vms, value=None)
+    web.run(10)
+    assert (web.recorded(), len(web.vms)) == (8, 8)
 
 
 @pytest.mark.parametrize("added", [1, 8])
