@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.disruptions import Disruption
-    from controller.core.model.observed import Observed
+    from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool, PoolVersion
@@ -330,10 +330,9 @@ def _running(
         return found
     if broken := not_serving(context, pool, progress):
         # Without a time, the failure is not counted, or the VM is not replaced.
-        is_late = broken.until is None or broken.until <= context.now
-        return replace(
-            found, waits=broken.detail, until=None if is_late else broken.until, stuck=is_late
-        )
+        until = broken.until or _repaired_at(draft, members.updated(context, pool, progress))
+        is_late = until is None or until <= context.now
+        return replace(found, waits=broken.detail, until=None if is_late else until, stuck=is_late)
     if starting := _starting(context, pool, progress):
         return replace(found, waits=starting.detail, until=starting.until, stuck=starting.stalls)
     if _is_left_without_trial(context, pool, progress):
@@ -420,6 +419,14 @@ def _waiting(found: PoolRollout, own: Sequence[Disruption], draft: PlanDraft) ->
     is_stuck = first.needs_person or outage_lasts
     subject = "" if first.stage is Stage.PENDING else f"{first.instance}: "
     return replace(found, waits=subject + waits.detail, until=waits.until, stuck=is_stuck)
+
+
+def _repaired_at(draft: PlanDraft, vms: Sequence[Member]) -> datetime | None:
+    """Return when repair replaces the first of these VMs that it only finds too young; None if there is none."""
+    names = {vm.name for vm in vms}
+    waits = (one.waits for one in draft.disruptions if one.instance in names and one.waits)
+    ends = (one.until for one in waits if one.reason is Prevented.COOLDOWN)
+    return min(filter(None, ends), default=None)
 
 
 def without_stuck(context: PlanningContext, plan: Plan) -> Plan:

@@ -306,3 +306,22 @@ def test_removed_pool_behind_an_approved_scale_in() -> None:
     assert (web.stalled, web.waits) == (None, {"Approval", "Busy"})
     web.jobs = {}
     assert stall_before(web, lambda: web.last.converged) == "ApprovalNeeded"
+
+
+def test_rollout_awaits_repair_of_young_vm() -> None:
+    """A rollout is not stuck at a new VM whose failure an outage excuses, if repair replaces it when it is an hour old."""
+    repair = {"graceMinutes": 1, "actions": ["Restart", "Replace"]}
+    web = RunningFleet(
+        replicas=9, update=quick(maxSurge=3), limits={"unhealthyPercent": 90}, repair=repair
+    )
+    web.missing = 2
+    web.skip(120)
+    web.edit(NEW)
+    web.until(lambda: vm(10) in web.serving)
+    elsewhere = [name for name, one in web.vms.items() if one.zone != web.vms[vm(10)].zone]
+    web.hold(*elsewhere[:2])
+    for name in (*elsewhere[:2], vm(10)):
+        web.region.make_unhealthy(name)
+    web.run(30)
+    assert web.stalled is None
+    web.until(lambda: vm(10) not in web.vms, 40)
