@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
     from controller.core.model.observed import Member
+    from controller.spec.values import Pool
 
 
 @dataclass(slots=True)
@@ -156,12 +157,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     ]
     leaving = _broken_victims(context) | (_broken_leftovers(context, works) & surplus)
     surplus -= leaving
-    room: Counter[str | None] = Counter(
-        {
-            pool.name: proven_surge.limit(context.memory, pool.name, budget_of(fleet, pool).surge)
-            for pool in fleet.pools
-        }
-    )
+    room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})
     room[None] = fleet_budget(fleet).surge
     found: dict[str, Reason] = {}
     others: list[Work] = []
@@ -185,6 +181,17 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
+
+
+def _surge(context: PlanningContext, pool: Pool) -> int:
+    """Return how many substitutes a pool may have now.
+
+    A VM in doubt gets one beyond the proven surge, because the floor keeps the VMs that have the others until it is gone.
+    """
+    surge = budget_of(context.fleet, pool).surge
+    marked = context.members_of(pool, (work.member for work in select(context).active))
+    in_doubt = sum(context.health[vm.name] is Answer.UNKNOWN for vm in marked)
+    return min(surge, proven_surge.limit(context.memory, pool.name, surge) + in_doubt)
 
 
 def _broken_victims(context: PlanningContext) -> Counter[str]:

@@ -146,24 +146,18 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
 def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return that only the successor of another VM makes this one spare, and would weaken a promise in its place.
 
-    Its own successor may find no capacity, and then the other VM stays. A VM in doubt does not wait for a successor that the surge
-    has no room for, because the floor keeps the other VM until it is gone.
+    Its own successor may find no capacity, and then the other VM stays.
     """
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
     if budget_of(context.fleet, pool).missing or _surplus(context, pool):
         return None
-    others = context.members_of(
-        pool, (vm for vm in context.by_phase.active if vm.name in successors)
-    )
-    gets_successor = all(vm.name in context.decisions.replacing for vm in (member, *others))
-    if context.health[member.name] is not Answer.YES and not gets_successor:
-        return None
+    others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)
     broken = [
         _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
-        for domain in context.domains(others)
+        for domain in context.domains(context.members_of(pool, others))
     ]
     if not (broken and all(broken)):
         return None

@@ -199,8 +199,8 @@ def test_surge_passes_to_a_silent_vm() -> None:
     assert web.names("delete") == [by_pool["front"], by_pool["back"]]
 
 
-def test_silent_vm_without_surge_goes_first() -> None:
-    """If a refusal has narrowed the surge to the successor of another VM, a silent VM goes without one, and its zone gets the next."""
+def test_silent_vm_exceeds_the_proven_surge() -> None:
+    """If a refusal has narrowed the surge to the successor of another VM, a silent VM that the other one waits for still gets its own."""
     web = RunningFleet(update=quick(maxSurge=2, steps=[]))
     web.missing = 1
     web.skip(A_DAY)
