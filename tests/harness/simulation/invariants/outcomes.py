@@ -429,12 +429,18 @@ def true_stall(it: Situation, reports: Iterable[PassReport]) -> str:
 def claims_stall(report: PassReport) -> bool:
     """Whether a report says that the fleet is stalled, and not just until what has failed is tried again."""
     stalled, memory = condition(report, "Stalled"), report.memory
-    is_trying = memory.half_open and report.plan and (report.plan.creates or report.plan.creating)
+    is_trying = memory.half_open and report.plan and _tries_to_create(report.plan)
     # Nothing tells a fleet that Azure has room again. It tries when it has forgotten the refusal.
     lacks_place = memory.half_open and stalled.reason in _WITHOUT_PLACE
     has_failed = memory.unavailable or is_trying or lacks_place or memory.failed_requests
     awaits_retry = has_failed or _has_failed_read(report) or stalled.reason == Prevented.NO_PROGRESS
     return stalled.status is ConditionStatus.TRUE and not awaits_retry
+
+
+def _tries_to_create(plan: Plan) -> bool:
+    """The next attempt may need the slot or the quota of the failed creation, so deleting that is a part of it."""
+    makes_room = any(step.reason is Reason.FAILED_CREATE for step in plan.deletes)
+    return bool(plan.creates or plan.creating or makes_room)
 
 
 def _has_failed_read(report: PassReport) -> bool:
