@@ -124,7 +124,9 @@ class Running:
 def running_vms(fleet: Fleet, observed: Observed, plan: Plan) -> Running:
     """Find the managed VMs that run."""
     pools = assign_pools(fleet, observed.owned, observed.observed_at)
-    out, not_available = out_of_service(observed), plan.not_available
+    # After a loss of the tags, the hooks of this pass may have ended the doubt already.
+    cleared = observed.maybe_drained - {work.instance for work in plan.disruptions}
+    out, not_available = out_of_service(observed) - cleared, plan.not_available
     members = [member for member in observed.owned if member.name not in out]
     certain = [member for member in members if member.name not in not_available]
     # These are not missing: a broken hook or metric, or a missing power state, has a reason of its own.

@@ -654,3 +654,10 @@ def test_stopped_vm_awaits_its_cancel() -> None:
     web.write_tags({})
     web.run(3)
     assert f"{vm(1)} is out of service; its drain is undone when it runs again" in web.said
+
+
+def test_lost_tags_leave_fleet_ready() -> None:
+    """If the hooks confirm ``Cancel`` at once, the pass that finds the tags lost reports all VMs as ready."""
+    web = RunningFleet({"consul": HookResult.DONE}, drain=HOOK)
+    web.write_tags({})
+    assert web.one_pass().status.ready == 3
