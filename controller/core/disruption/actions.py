@@ -16,7 +16,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.steps import Operate, Tag
 from controller.core.model.tags import TEMPLATE
-from controller.core.rollout import advance, in_place, members
+from controller.core.rollout import advance, in_place, members, versions
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.versions import CHANGING
 from controller.spec.values import Action
@@ -118,7 +118,10 @@ def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None
         request = in_place.next_request(context, member, wanted.template, record.sent)
         if request.is_first and record.sent:
             # The count belongs to another template. It must be gone before the VM shows the new one.
-            outcomes.add(one, replace(record, sent=0), stage)
+            # If that change is complete, the next one is new work, and needs its turn.
+            is_complete = len(versions.fingerprints_of(member)) == 1
+            acted_at = None if is_complete else record.acted_at
+            outcomes.add(one, replace(record, sent=0, acted_at=acted_at), stage)
             return
         add_operation(outcomes.draft, one.proposal(Kind.DECIDED), request.what, request.operation)
         outcomes.add(

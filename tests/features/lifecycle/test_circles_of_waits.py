@@ -122,6 +122,26 @@ def test_changed_vm_keeps_its_step() -> None:
     assert web.names("userData") == [first]
 
 
+def test_next_change_in_place_takes_turns() -> None:
+    """A rollback has changed two VMs together, because one was down. When both serve, a further edit changes one at a time."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1, maxUnavailable=0, steps=[]))
+    web.missing = 2
+
+    def being_changed() -> int:
+        return sum(">" in found.tags[tags.TEMPLATE] for found in web.vms.values())
+
+    web.edit(template=template(userData={"inline": "first"}))
+    web.until(lambda: len(web.sent("userData")) == 2)
+    down = web.names("userData")[-1]
+    set_health(web, down, Health.UNHEALTHY)
+    web.until(lambda: being_changed() == 2)
+    web.until(lambda: not being_changed())
+    set_health(web, down, Health.HEALTHY)
+    web.edit(template=template(userData={"inline": "second"}))
+    web.until(lambda: being_changed() > 1 or web.last.converged)
+    assert being_changed() == 0
+
+
 def test_operation_stops_in_a_meltdown() -> None:
     """While all voters fail their probe, an operation stops at the first, because nothing shows that a VM survives it."""
     web = RunningFleet(quorum={})
