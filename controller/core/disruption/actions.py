@@ -16,7 +16,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.steps import Operate, Tag
 from controller.core.model.tags import TEMPLATE
-from controller.core.rollout import advance, in_place, members, versions
+from controller.core.rollout import advance, in_place, members
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.versions import CHANGING
 from controller.spec.values import Action
@@ -119,8 +119,7 @@ def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None
         if request.is_first and record.sent:
             # The count belongs to another template. It must be gone before the VM shows the new one.
             # If that change is complete, the next one is new work, and needs its turn.
-            is_complete = len(versions.fingerprints_of(member)) == 1
-            acted_at = None if is_complete else record.acted_at
+            acted_at = record.acted_at if members.is_half_changed(member) else None
             outcomes.add(one, replace(record, sent=0, acted_at=acted_at), stage)
             return
         add_operation(outcomes.draft, one.proposal(Kind.DECIDED), request.what, request.operation)

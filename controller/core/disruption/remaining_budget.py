@@ -21,6 +21,7 @@ from controller.core.gate.ledger import open_ledger
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
+from controller.core.rollout.members import is_half_changed
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -177,8 +178,9 @@ class RemainingBudget:
         return work is not None and is_under_way(self._context, work.member, work.record)
 
     def _may_have_served(self, one: Candidate, work: Work | None) -> bool:
-        """Whether a VM was taken out of service for another reason than a repair."""
-        return self._is_under_way(work) and one.reason not in REPAIRS
+        """Whether a VM was taken out of service for another reason than a repair. A change in place can outlast its record."""
+        is_resumed = one.action is Action.UPDATE and is_half_changed(one.member)
+        return (is_resumed or self._is_under_way(work)) and one.reason not in REPAIRS
 
     def _is_down(self, one: Candidate) -> bool:
         return self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS

@@ -24,7 +24,7 @@ from controller.core.model.hooks import HookCall, HookPhase
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
-from controller.core.rollout import in_place, members, versions
+from controller.core.rollout import in_place, members
 from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
 from controller.spec.values import Action, Share, UpdateStep
@@ -140,7 +140,7 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
         or context.health[member.name] is Answer.YES
     ):
         return False
-    has_begun = versions.CHANGING in (member.fingerprint or "")
+    has_begun = members.is_half_changed(member)
     is_awaited = member.instance.tags.get(REPLACES) in context.disruption_records or (
         members.may_have_broken_template(member, context.now)
         and _has_replacements(context, pool, progress)

@@ -142,6 +142,21 @@ def test_next_change_in_place_takes_turns() -> None:
     assert being_changed() == 0
 
 
+def test_half_changed_vm_uses_the_budget() -> None:
+    """A VM that fails during a change in place counts against the budget, also after its record was lost."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=0, maxUnavailable=1, steps=[]))
+    web.missing = 2
+    web.edit(template=template(userData={"inline": "new"}))
+    web.until(lambda: len(web.sent("userData")) == 4)
+    first, *_, last = web.names("userData")
+    set_health(web, last, Health.UNHEALTHY)
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.LEAVING})
+    web.ask(first, action=Action.RESTART)
+    web.one_pass()
+    waits = {work.instance: work.waits and work.waits.reason for work in web.plan.disruptions}
+    assert waits[first] == "Budget"
+
+
 def test_operation_stops_in_a_meltdown() -> None:
     """While all voters fail their probe, an operation stops at the first, because nothing shows that a VM survives it."""
     web = RunningFleet(quorum={})
