@@ -277,6 +277,8 @@ class Events:
     def _grow_old(self, ref: ScaleSetRef) -> None:
         for one in filter(None, [self.choose_vm(ref), self.choose_vm(ref)]):
             self._world.region.world.store(replace(one, created_at=-_OLD_SECONDS))
+        # An outdated list would show a later time of creation, which in Azure means another VM.
+        self._world.past_lists.pop(ref.id, None)
 
     def _evict_without_capacity(self, _ref: ScaleSetRef) -> None:
         world = self._world
