@@ -17,7 +17,7 @@ from controller.core.autoscale.schedules import occurrences
 from controller.core.model import tag_values
 from controller.core.model.interventions import with_pause
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, SERIALS, WARM, WAVE
+from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WARM, WAVE
 from controller.core.rollout import image_history, versions
 from controller.core.rollout.progress import State, key_of_pool, parse_progress
 from controller.core.rollout.wave_record import parse_record
@@ -242,11 +242,11 @@ def _fleet_state(
     fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
     why, halt = _unfinished(fleet, record, progress), _halt(fleet, tags, progress, now)
-    # Only its next pass shows whether the VMs of a fleet that has just got ``update`` have their template.
+    # Only its next pass shows whether the VMs of a fleet that has just got ``update``, or lost its tags, have their template.
     is_unrecorded = any(
         pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
     )
-    why = why or _WAITING * (is_unrecorded and SERIALS in tags)
+    why = why or _WAITING * is_unrecorded
     if why in {_ROLLING, _WAITING}:
         why = halt or why
     # The edit that the others have got may be in the spec that is not accepted.

@@ -208,6 +208,12 @@ def test_two_hundred_fleets_ask_at_once() -> None:
     assert sum(overview.limit_obstacle(fleet, NOW) is None for fleet in fleets) == 5
 
 
+def test_lost_tags_complete_no_wave() -> None:
+    """A fleet of the first wave that has lost its tags holds the later waves, because its rollout may not have ended."""
+    (dev,) = ManyFleets(DEV_FIRST, {"dev": "dev"}).fleets.values()
+    assert "dev" in build_overview(DEV_FIRST, [(dev, {})], NOW).edit_obstacle(1).detail
+
+
 def test_paused_fleet_leaves_the_queue() -> None:
     """A fleet that is paused in a tag while it waits for its turn does not keep the next one waiting."""
     (one,) = ManyFleets(Policy(), {"web": "dev"}).fleets.values()
