@@ -199,7 +199,7 @@ class DisruptionChecker(InvariantChecker):
             at=world.now,
             vms=vms,
             healthy=healthy,
-            proven=frozenset(name for name in healthy if self._is_set_up(vms[name])),
+            proven=frozenset(name for name in healthy if self.is_set_up(vms[name])),
             drained=frozenset(name for name, vm in vms.items() if self._is_drained(vm)),
             disruption_records=self.disruption_records_of(ref),
             progress=self.progress_of(ref),
@@ -261,7 +261,8 @@ class DisruptionChecker(InvariantChecker):
     def _is_drained(self, vm: InstanceRecord) -> bool:
         return bool(vm.down_in) or vm.name in self.world.hooks.drained
 
-    def _is_set_up(self, vm: InstanceRecord) -> bool:
+    def is_set_up(self, vm: InstanceRecord) -> bool:
+        """Whether a VM runs and has the extensions that it is going to get."""
         traits = self.world.options.traits
         own = [found for found in vm.extensions if found.name != neighbour.EXTENSION]
         installed = sum(found.due <= self.world.now and not found.problem for found in own)

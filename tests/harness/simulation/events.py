@@ -275,7 +275,8 @@ class Events:
         return one is not None
 
     def _grow_old(self, ref: ScaleSetRef) -> None:
-        for one in filter(None, [self.choose_vm(ref), self.choose_vm(ref)]):
+        chosen = filter(None, [self.choose_vm(ref), self.choose_vm(ref)])
+        for one in filter(self._world.checker.is_set_up, chosen):
             self._world.region.world.store(replace(one, created_at=-_OLD_SECONDS))
         # An outdated list would show a later time of creation, which in Azure means another VM.
         self._world.past_lists.pop(ref.id, None)

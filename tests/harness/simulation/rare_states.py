@@ -67,7 +67,7 @@ class RareStates:
     def fail_old_vm(self) -> None:
         """A VM that has run for a year fails a resize, and still runs, or fails a start, and is off."""
         one = self._choose()
-        if one is None:
+        if one is None or not self._world.checker.is_set_up(one):
             return
         now, is_resize = self._world.now, self._world.rng.random() < 0.5
         problem = Problem("OverconstrainedAllocationRequest", "The size is not available.", now)
