@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any
 from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
 from controller.core.rollout import control
+from controller.core.rollout.advance import advance
+from controller.core.rollout.wave_turn import promoted
 from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.observe.waves import WaveReader
@@ -100,7 +102,7 @@ class ManyFleets:
             (self.fleets[name],) = compiled.fleets
 
     def command(self, name: str, command: str) -> None:
-        """Write what ``evenkeel rollout pause``, ``resume``, ``undo`` or ``restart`` writes without a config file."""
+        """Write what ``evenkeel rollout pause``, ``resume``, ``undo``, ``restart`` or ``promote`` writes without a config file."""
         fleet, clock, services = (
             self.fleets[name],
             self.region.clock,
@@ -110,9 +112,10 @@ class ManyFleets:
         context = observe_context(fleet, seen.observed, seen.memory, clock.now)
         assert not control.refusal(context, control.Command(command))
         value = control.after_command(context, control.Command(command))
-        self.write_tags(
-            name, tag_values.with_value(seen.observed.scale_set.tags, tags.ROLLOUT, value)
-        )
+        new = tag_values.with_value(seen.observed.scale_set.tags, tags.ROLLOUT, value)
+        if command == control.Command.PROMOTE and control.waits_for_others(context):
+            new = {**new, tags.WAVE: promoted(context, advance(context))}
+        self.write_tags(name, new)
 
     def write_tags(self, name: str, new: Mapping[str, str]) -> None:
         """Replace all tags of a scale set."""

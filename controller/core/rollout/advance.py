@@ -66,6 +66,11 @@ def advance(context: PlanningContext) -> Mapping[str, Progress]:
 def _with_turn(context: PlanningContext) -> tuple[Mapping[str, Progress], Turn | None]:
     """Return the rollouts that edits and new images have started, and which of them wait for other fleets."""
     recorded = edits.after_edits(context)
+    recorded = {
+        pool.name: _after_trial(context, pool, recorded[pool.name])
+        for pool in context.fleet.pools
+        if pool.name in recorded
+    }
     if recorded and context.fleet.update.image:
         recorded = after_versions(context, recorded)
     elif any(one.is_followed and one.state is State.ROLLED_BACK for one in recorded.values()):
@@ -159,8 +164,6 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         progress = replace(
             idle, edit=progress.edit, baseline=progress.baseline, image=progress.image
         )
-    if progress.is_untried and _needs_no_trial(context, pool, progress):
-        progress = replace(progress, is_new=False)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
@@ -195,12 +198,12 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
     return is_full and not members.are_all_adopted(context, pool)
 
 
-def _needs_no_trial(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a VM has served with the template of the spec without a rollout, or the pool has no place for one."""
-    is_proven = any(
-        members.is_healthy(context, vm) for vm in members.updated(context, pool, progress)
-    )
-    return is_proven or not can_try(context, pool, progress)
+def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """A template is no longer untried once a VM serves with it, or the pool has no place for one."""
+    if not progress.is_untried:
+        return progress
+    is_proven = members.has_served(context, pool, pool)
+    return replace(progress, is_new=not is_proven and can_try(context, pool, progress))
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

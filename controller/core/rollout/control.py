@@ -101,7 +101,8 @@ def refusal(context: PlanningContext, command: Command, pool_name: str | None = 
         return why
     if command is Command.PROMOTE:
         has_step = any(steps.present_step(context.fleet, one) for one in progress.values())
-        return "" if has_step else "no rollout is waiting in a step"
+        is_held_back = any(one.is_untried and is_waiting(context, one) for one in progress.values())
+        return "" if has_step or is_held_back else "no rollout is waiting in a step"
     return _undo_refusal(context, progress, chosen) if command is Command.UNDO else ""
 
 

@@ -60,8 +60,10 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     key, version = key_of_pool(pool.name), versions.version_of(pool)
     before = known.get(key) or _of_former_name(context, pool, known)
     if before is None:
-        is_new = _predates_template(context, pool)
-        idle = Progress(key, versions.digest_of(version), State.IDLE, is_new=is_new)
+        idle = Progress(key, versions.digest_of(version), State.IDLE)
+        if _predates_template(context, pool):
+            # It counts as an edit, so that new VMs wait for earlier waves.
+            idle = replace(idle, is_new=True, edit=next_edit(known))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
     before = adopted.with_baseline(context, pool, before)

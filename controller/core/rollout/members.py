@@ -224,6 +224,21 @@ def is_healthy(context: PlanningContext, member: Member) -> bool:
     )
 
 
+def has_served(context: PlanningContext, pool: Pool, version: Pool | PoolVersion) -> bool:
+    """Whether a VM of a pool shows that a template works with one of its sizes."""
+    return any(is_updated(version, vm) and is_healthy(context, vm) for vm in active(context, pool))
+
+
+def is_good_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether the template to return to only stands in for a proven one: VMs from before it remain, and none serves with it."""
+    good = good_version(context, progress) if progress.before else None
+    if good is None:
+        return False
+    older = (vm for vm in active(context, pool) if (serial_of(vm.name) or 0) < progress.before)
+    predates = any(vm.template is None and is_outdated(good, vm) for vm in older)
+    return predates and not has_served(context, pool, good)
+
+
 def is_new(member: Member, progress: Progress) -> bool:
     """Whether an up-to-date VM got its template in this rollout or rollback, so that it can show that this has failed."""
     return progress.is_new or was_created(member, progress)

@@ -232,6 +232,8 @@ def _rollout(
     if found.state == "Done" and progress.state is State.ROLLING and is_switched_off(context, pool):
         first = progress.waits or Blocked(Prevented.SWITCHED_OFF, _DEALLOCATED)
         return replace(found, state=WAITING, waits=first.detail, until=first.until)
+    if found.idle and progress.waits:
+        found = replace(found, waits=progress.waits.detail, until=progress.waits.until)
     if found.idle or not (found.outdated or found.proving):
         return replace(found, held=found.is_rolled_back)
     if stop := _stop(context, progress):

@@ -58,7 +58,7 @@ def find_sources(context: PlanningContext, leaving: Collection[str]) -> dict[str
 def has_earlier(context: PlanningContext, pool: Pool) -> bool:
     """Whether new VMs of a pool can get the last proven template and sizes."""
     progress = advance.advance(context).get(pool.name)
-    return progress is not None and _earlier(context, progress) is not None
+    return progress is not None and _earlier(context, pool, progress) is not None
 
 
 def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
@@ -74,11 +74,16 @@ def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | No
 def missing_template(context: PlanningContext, pool: Pool) -> Blocked | None:
     """Say that the template of the spec has failed or waits, and that the earlier one cannot be used; otherwise None."""
     progress = advance.advance(context).get(pool.name)
-    if progress is None or not _is_withheld(progress) or _earlier(context, progress):
+    if (
+        progress is None
+        or not _is_withheld(context, pool, progress)
+        or _earlier(context, pool, progress)
+    ):
         return None
     is_known = members.good_version(context, progress) is not None
     lack = "has an image that no longer exists" if is_known else _why_unknown(context)
-    lack = f"the earlier template {lack}" if progress.good else "no template is proven yet"
+    is_first = _awaits_first_proof(context, pool, progress) or not progress.good
+    lack = "no template is proven yet" if is_first else f"the earlier template {lack}"
     other = (
         "has failed or was undone; undo the edit in the spec"
         if progress.has_failed
@@ -96,14 +101,18 @@ def _next_turn(context: PlanningContext, progress: Progress) -> datetime | None:
     return tag_values.next_minute(context.now) + _CHECK_TIME if waits.passes else waits.until
 
 
-def _is_withheld(progress: Progress) -> bool:
+def _is_withheld(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether no new VM may get the template of the spec."""
-    if progress.state is State.ROLLED_BACK:
+    if progress.state is State.ROLLED_BACK or _awaits_first_proof(context, pool, progress):
         return True
-    if not progress.good:
-        # There is no other template, so only a wave, which has to prove this one, is worth a missing VM.
-        return progress.waits is not None and progress.waits.reason is Prevented.WAVE
     return progress.has_earlier and (progress.has_failed or progress.waits is not None)
+
+
+def _awaits_first_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a pool without a proven template waits for a wave. Only that wait, which proves one, is worth a missing VM."""
+    if progress.waits is None or progress.waits.reason is not Prevented.WAVE:
+        return False
+    return not progress.good or members.is_good_untried(context, pool, progress)
 
 
 def _is_unread(context: PlanningContext, progress: Progress) -> bool:
@@ -111,14 +120,16 @@ def _is_unread(context: PlanningContext, progress: Progress) -> bool:
     return bool(context.observed.versions_error) and not members.good_version(context, progress)
 
 
-def _earlier(context: PlanningContext, progress: Progress) -> PoolVersion | None:
+def _earlier(context: PlanningContext, pool: Pool, progress: Progress) -> PoolVersion | None:
     """Return the last proven template and sizes, if VMs can be created from them."""
+    if _awaits_first_proof(context, pool, progress):
+        return None
     good = members.good_version(context, progress)
     if good is None or failures.rollback_obstacle(context, progress) is None:
         return good
     # The version of its image is gone. `latest` may stand in, unless a new version is what has failed or waits.
     takes_latest = versions.is_floating(good.template) and not progress.changes_image
-    return good if takes_latest and _is_withheld(progress) else None
+    return good if takes_latest and _is_withheld(context, pool, progress) else None
 
 
 def _proven(context: PlanningContext, pool: Pool, progress: Progress) -> frozenset[str]:
@@ -132,13 +143,17 @@ def _source(
     context: PlanningContext, pool: Pool, progress: Progress, leaving: Collection[str]
 ) -> Source:
     only_spec = Source(existing_version(context, pool.template, progress.image))
-    allowed = 0 if _is_withheld(progress) else _allowed(context, pool, progress, leaving)
+    allowed = (
+        0 if _is_withheld(context, pool, progress) else _allowed(context, pool, progress, leaving)
+    )
     if allowed is None:
         return only_spec
-    prefers_earlier = _is_withheld(progress) or _has_too_many(context, pool, progress)
+    prefers_earlier = _is_withheld(context, pool, progress) or _has_too_many(
+        context, pool, progress
+    )
     kept = members.proven_version(context, pool, progress) if prefers_earlier else None
     limited = replace(only_spec, allowed=allowed, kept=kept)
-    if earlier := _earlier(context, progress):
+    if earlier := _earlier(context, pool, progress):
         image_version = existing_version(context, earlier.template, progress.good_image)
         return replace(limited, earlier=earlier, earlier_image_version=image_version)
     if missing := missing_template(context, pool):

@@ -68,9 +68,10 @@ def is_waiting(context: PlanningContext, progress: Progress) -> bool:
 
 
 def _waits(progress: Progress, admitted: int) -> bool:
-    """An edit that is undone never waits."""
+    """An edit that is undone never waits. An untried one does, although it has started no rollout."""
     is_undone = progress.good == progress.target and not (progress.oldest or progress.is_new)
-    return progress.state is State.ROLLING and progress.edit > admitted and not is_undone
+    is_change = progress.is_untried or (progress.state is State.ROLLING and not is_undone)
+    return is_change and progress.edit > admitted
 
 
 def decide(context: PlanningContext, progress: Mapping[str, Progress]) -> Turn:
@@ -117,12 +118,14 @@ def _obstacle(
     overview, wave = waves.overview, waves.policy.wave_of(context.fleet.labels)
     if wave and overview and (found := next(_earlier(context, overview, wave, waiting), None)):
         return found, None
+    # Without a rollout no VM is replaced, so only the waves count.
+    has_rollout = not all(one.is_untried for one in waiting.values())
     # A fleet that could not work would keep others from it, and would miss a later failure in an earlier wave.
-    if stop := _stop(context, waiting):
+    if has_rollout and (stop := _stop(context, waiting)):
         return stop, None
     if wave and not _is_read_after(overview, record.since):
         return CHECKING, None
-    if waves.policy.max_rolling is None or record.is_rolling:
+    if waves.policy.max_rolling is None or record.is_rolling or not has_rollout:
         return None, None
     queued_at = record.queued_at or tag_values.next_minute(context.now)
     found = overview.limit_obstacle(context.fleet, queued_at) if overview else None

@@ -205,3 +205,50 @@ def test_undone_restart_proves_no_template(restarts: int) -> None:
     world.run(8)
     assert (world.images("dev"), world.images("prod")) == ([OLD], [OLD])
     assert "`rollout restart` would try: dev" in world.waits("prod")
+
+
+@pytest.mark.parametrize("way", ["wave", "promote"])
+def test_edit_with_update_awaits_earlier_waves(way: str) -> None:
+    """A later wave creates no VM with an image that came together with ``update`` before its turn, and names the way out."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", template=template(NEW), update=quick(5))
+    world.edit("prod", template=template(NEW), update=quick(0), replicas=2)
+    world.run(4)
+    assert world.images("prod") == [OLD]
+    assert "rollout promote" in world.reports["prod"].plan.obstacles[0].detail
+    if way == "promote":
+        world.command("prod", "promote")
+    world.until(lambda: world.images("prod") == [OLD, NEW], minutes=20)
+    assert (world.state("dev") == "Done") == (way == "wave")
+
+
+@pytest.mark.parametrize("then", ["restart", "edit"])
+def test_untried_template_is_no_fallback(then: str) -> None:
+    """A rollout that waits for its wave does not scale out with the image that came together with ``update``."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", template=template(NEW), update=quick(30))
+    world.edit("prod", template=template(NEW), update=quick(0))
+    world.run(2)
+    if then == "restart":
+        world.command("prod", "restart")
+    else:
+        world.edit("prod", template=template("3.0.0"))
+    world.edit("prod", replicas=2)
+    world.run(4)
+    assert world.images("prod") == [OLD]
+    assert "no template is proven yet" in world.reports["prod"].plan.obstacles[0].detail
+
+
+def test_adding_update_withholds_no_vm() -> None:
+    """A later wave that gets ``update`` scales out at once if one of its VMs serves with the template."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", update=None, template=template(NEW), replicas=2)
+    world.run(5)
+    world.edit("dev", template=template(NEW), update=quick(30))
+    world.edit("prod", update=quick(0), replicas=3)
+    world.run(1)
+    assert world.images("prod") == [OLD, NEW, NEW]
