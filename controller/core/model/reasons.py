@@ -200,7 +200,7 @@ class Prevented(StrEnum):
     NEEDS_REPLACEMENT = "NeedsReplacement"
     """Only a new VM can get the change, and ``update.replace`` is ``Never``."""
     TEMPLATE_UNKNOWN = "TemplateUnknown"
-    """The earlier template is not stored, cannot be read, or its image was deleted."""
+    """The earlier template is not stored, cannot be read, or its image was deleted; or none is proven, and the pool waits for its wave."""
     ZONE_SUSPECT = "ZoneSuspect"
     """Many VMs of one zone or fault domain are unhealthy."""
     OTHER_ZONE = "OtherZone"
