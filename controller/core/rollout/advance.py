@@ -160,10 +160,7 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
     progress = steps.after_edit_of_steps(context, pool, progress)
     if _has_lost_its_cause(context, pool, progress):
-        idle = Progress(progress.key, progress.target, State.IDLE, pause=progress.pause)
-        progress = replace(
-            idle, edit=progress.edit, baseline=progress.baseline, image=progress.image
-        )
+        progress = replace(progress.as_idle(is_new=False), image=progress.image)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
@@ -199,11 +196,23 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
-    """A template is no longer untried once a VM serves with it, or the pool has no place for one."""
+    """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has no place for one."""
+    if _is_back_untried(context, pool, progress):
+        # Done would count as a trial of the template, and let later waves begin.
+        progress = progress.as_idle(is_new=True)
     if not progress.is_untried:
         return progress
     is_proven = members.has_served(context, pool, pool)
     return replace(progress, is_new=not is_proven and can_try(context, pool, progress))
+
+
+def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether an edit was reverted to a template that was never tried, and has left no VM to change."""
+    is_revert = progress.good == progress.target and not (progress.oldest or progress.has_earlier)
+    if progress.state is not State.ROLLING or progress.has_failed or not is_revert:
+        return False
+    is_over = not members.outdated(context, pool, progress)
+    return is_over and members.is_good_untried(context, pool, progress)
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

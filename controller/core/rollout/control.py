@@ -125,8 +125,7 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
             return _with_pause(progress, command)
         case Command.UNDO if _is_only_restart(progress) and _has_no_proof(progress):
             # Done would count as a trial of the template, and let later waves begin.
-            idle = Progress(progress.key, progress.target, State.IDLE, pause=progress.pause)
-            return replace(idle, edit=progress.edit, baseline=progress.baseline, is_new=True)
+            return progress.as_idle(is_new=True)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1
             image = progress.image or progress.good_image

@@ -155,6 +155,11 @@ class Progress:
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
+    def as_idle(self, *, is_new: bool) -> Progress:
+        """Return the entry after a rollout was withdrawn. ``is_new``: the template of the spec is untried."""
+        idle = Progress(self.key, self.target, State.IDLE, pause=self.pause, is_new=is_new)
+        return replace(idle, edit=self.edit, baseline=self.baseline)
+
     def has_skipped(self, serial: int) -> bool:
         """Whether a finished rollout had to leave the size of the VM with this serial number."""
         return any(serial in serials for serials in self.skipped)

@@ -252,3 +252,24 @@ def test_adding_update_withholds_no_vm() -> None:
     world.edit("prod", update=quick(0), replicas=3)
     world.run(1)
     assert world.images("prod") == [OLD, NEW, NEW]
+
+
+@pytest.mark.parametrize("is_begun", [False, True])
+def test_reverted_edit_proves_no_template(is_begun: bool) -> None:
+    """An edit that is reverted to an untried template lets no later wave begin before a VM serves with that."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("dev", update=None)
+    world.run(2)
+    world.edit("dev", "prod", template=template(NEW), update=quick(0))
+    world.run(2)
+    if not is_begun:
+        world.command("dev", "pause")
+    world.edit("dev", template=template("3.0.0"))
+    world.run(1)
+    world.edit("dev", template=template(NEW))
+    world.command("dev", "resume")
+    world.run(12)
+    assert (world.images("dev"), world.images("prod")) == ([OLD], [OLD])
+    assert "`rollout restart` would try: dev" in world.waits("prod")
+    world.command("dev", "restart")
+    world.until(lambda: world.images("prod") == [NEW])
