@@ -41,7 +41,7 @@ def with_reservation(
     moment = now.isoformat(timespec="seconds")
     written = {
         **_base(fleet, found, now),
-        **(approved_tag(observed) if observed.exists else _first_approval(now)),
+        **(_approvals(observed, plan, now) if observed.exists else _first_approval(now)),
         tags.SERIALS: f"{reservation.floor_to}/{reservation.reserve_to}",
         tags.RESERVED_AT: moment,
         **_unavailable(memory),
@@ -79,7 +79,7 @@ def after_pass(
         return None
     if current is None and not (has_records or (plan.set_up and observed.managed)):
         return _after_first_adoption(fleet, observed, plan)
-    written = _base(fleet, found, now) | approved_tag(observed)
+    written = _base(fleet, found, now) | _approvals(observed, plan, now)
     written |= _unavailable(memory) | _from_plan(plan)
     following = plan.reservation.next
     if current is None or current.floor == current.next < following:
@@ -147,6 +147,18 @@ def _base(fleet: Fleet, found: Mapping[str, str], now: datetime) -> dict[str, st
     """Return the present tags, overridden by those of the spec, the owner tag and the record of this controller."""
     own = {tags.OWNER: tags.owner_mark(fleet.ref), **manager.new_record(fleet, found, now)}
     return {**interventions.without_ended(fleet, found), **fleet.tags, **own, **naming.tag(fleet)}
+
+
+def _approvals(observed: Observed, plan: Plan, now: datetime) -> dict[str, str]:
+    """Return ``evenkeel-approved``. A lost counter starts like a new one, unless the plan shows a token, which must stay valid.
+
+    The VMs alone give no new number: a fleet may have the same ones at each loss, or none.
+    """
+    is_empty = observed.serials is None and not observed.members
+    is_lost = tags.APPROVED not in _found(observed) and (
+        is_empty or tag_values.may_be_lost(observed)
+    )
+    return _first_approval(now) if is_lost and plan.approval is None else approved_tag(observed)
 
 
 def _first_approval(now: datetime) -> dict[str, str]:

@@ -94,7 +94,7 @@ def approved_tag(observed: Observed) -> dict[str, str]:
 
 
 def count_after_loss(owned: Iterable[Member]) -> int:
-    """Return where a lost counter starts, which depends on the newest VM that Evenkeel has created; 0 if there is none.
+    """Return what stands in for a lost counter, which depends on the newest VM that Evenkeel has created; 0 if there is none.
 
     At a fixed number, a token that was used after an earlier loss would be valid again. With the present time, the token that
     a plan shows would not be valid any more when the tags are written.

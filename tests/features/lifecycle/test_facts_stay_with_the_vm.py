@@ -554,3 +554,18 @@ def test_lost_tags_revive_no_approval(minutes: int) -> None:
         assert web.plan.awaits_approval
         web.approve()
         web.converge()
+
+
+@pytest.mark.parametrize("left", [0, 1])
+def test_small_fleet_revives_no_approval(left: int) -> None:
+    """A used token stays used if the fleet has the same VMs at each loss of the tags, or none."""
+    web = RunningFleet(replicas=left)
+    for _ in range(2):
+        web.write_tags({})
+        web.edit(replicas=12)
+        web.converge()
+        web.edit(replicas=left, scaleIn={"remove": sorted(web.vms)[left:]})
+        web.one_pass()
+        assert web.plan.awaits_approval
+        web.approve()
+        web.converge()
