@@ -69,6 +69,9 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     others = (other for other in context.fleet.pools if other.name != pool.name)
     lacking = Counter({other.name: other.wanted.total for other in others}) - existing
     existing[pool.name] += max(0, old_vms(context) - lacking.total())
+    # These count for no approval until they have their tags back.
+    untagged = len(context.members_of(pool, context.unclaimed))
+    existing[pool.name] += untagged
     # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     total = counts.with_spare(context.fleet, pool, override.replicas)
     deleted = existing[pool.name] - max(total, pool.wanted.total * override.is_minimum)
@@ -79,7 +82,8 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
         )
     # The way back to ``replicas`` needs no approval, and without this pool the rest of an edit may need none either.
     surplus = existing[pool.name] - pool.wanted.left
-    if pool.autoscale or surplus <= 0 or not is_scale_in_unapproved(context):
+    will_wait = untagged > 0 and limits.is_large_deletion(surplus, existing.total())
+    if pool.autoscale or surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):
         return None
     return (
         f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "

@@ -255,6 +255,20 @@ def test_override_while_an_edit_waits(spec: Any, edit: Any, deleted: int) -> Non
     assert (consent or "").startswith(f"{deleted} of 16 VMs would be deleted when the override")
 
 
+@pytest.mark.parametrize(("replicas", "override"), [(1, 16), (16, 1)])
+def test_override_counts_vms_without_tags(replicas: int, override: int) -> None:
+    """An override needs consent if it, or its end, would delete many VMs once these have their tags back."""
+    web = ScalingFleet(replicas=16)
+    web.edit(replicas=replicas)
+    for record in web.vms.values():
+        web.region.world.store(replace(record, tags={}))
+    seen, now = web.preview(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    wanted = Override(override, now + timedelta(hours=1))
+    consent = overrides.needed_consent(context, context.fleet.pools[0], wanted)
+    assert (consent or "").startswith("15 of 16 VMs would be deleted")
+
+
 @pytest.mark.parametrize("is_edit_first", [False, True])
 def test_withdrawn_override_approves_nothing(*, is_edit_first: bool) -> None:
     """An override down to what an edit leaves does not approve that edit, if it is cancelled before its VMs are gone."""
