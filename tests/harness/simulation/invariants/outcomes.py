@@ -191,7 +191,7 @@ def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
         if vm.life.phase is Phase.CREATE_FAILED
         or (
             vm.life.phase is Phase.DEALLOCATED
-            and vm.eviction_policy
+            and vm.eviction_policy == "Deallocate"
             and name not in world.checker.stopped
         )
     )
