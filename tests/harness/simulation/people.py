@@ -128,6 +128,9 @@ class People:
             may_need_room = (is_quorum and obstacle == "CostLimit") or not needs_template
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
+            elif again and obstacle == "DomainCap":
+                # No template helps an override above the caps. These stay: they have room for the count of the spec.
+                world.events.cancel_overrides(ref)
         self.approve_specs()
 
     def approve_specs(self) -> None:
