@@ -145,14 +145,19 @@ def _deletions_left(
 ) -> int:
     """Return how many VMs may be deleted now, if ``units`` are to be deleted in the end.
 
-    A kept VM counts as deleted if an earlier delete request for it may still take effect, or if it is named in
-    ``scaleIn.remove``: no other VM is deleted in its place.
+    A kept VM counts as deleted if an earlier delete request for it may still take effect, if it is named in
+    ``scaleIn.remove``, or if it does not serve and only awaits the end of other work: no other VM is deleted in its place.
     """
     unanswered = sum(name in kept for name in selection.unanswered)
     named = [one.name for one in selection.members if is_named(selection, one.name)]
     deletable = sum(name not in kept for name in named)
+    broken = sum(
+        preference_of(selection, selection.by_name[name]).tier is Tier.NOT_SERVING
+        for name, blocker in kept.items()
+        if blocker.reason is Prevented.IN_PROGRESS
+    )
     left = max(0, units - unanswered)
-    return min(left, deletable) + max(0, left - len(named))
+    return min(left, deletable) + max(0, left - len(named) - broken)
 
 
 def _not_awaited(

@@ -382,6 +382,22 @@ def test_restart_beside_an_unapproved_scale_in() -> None:
     assert (web.kinds(vm(1)), web.stalled) == (["drain", "restart", "restore"], "ApprovalNeeded")
 
 
+def test_unapproved_scale_in_awaits_broken_vm() -> None:
+    """A scale-in that waits for approval shows no healthy victim in place of an unhealthy VM that is drained for its repair."""
+    repair = {"actions": ["Restart"], "graceMinutes": 1}
+    update = quick(maxSurge=2, maxUnavailable=2)
+    web = RunningFleet(replicas=16, repair=repair, update=update, drain={"timeoutMinutes": 5})
+    web.region.make_unhealthy(vm(16))
+    web.until(lambda: vm(16) in web.disruption_records)
+    # A VM that awaits its restart still serves, so the floor alone would let one more go.
+    web.edit(operations=[{**RESTART, "members": [vm(15)]}])
+    web.one_pass()
+    web.edit(replicas=4)
+    web.one_pass()
+    assert (web.stalled, len(web.plan.victims)) == ("ApprovalNeeded", 10)
+    assert [one.instance for one in web.plan.blocked] == [vm(16)]
+
+
 def test_scale_in_takes_over_recorded_drain() -> None:
     """If an operation begins to drain a VM beside a scale-in, which then has to choose that one, both do not begin again for ever."""
     web = RunningFleet(replicas=4, placement=ONE_ZONE, template=DISKS, drain={"timeoutMinutes": 2})
