@@ -471,7 +471,10 @@ def _unadmitted(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         stalls = all(one.until and one.until <= observed.observed_at for one in plan.unadmitted)
         # The hook is not to blame for VMs that are down, and their replacement may bring the majority back.
         down = {name for name, found in plan.not_available.items() if found.is_unavailable}
-        stalls = stalls and not set(names) <= down & _in_hand(plan)
+        are_replaced = set(names) <= down & _in_hand(plan)
+        # So may any change that is under way. Work that merely waits does not count: it may wait for the majority.
+        is_under_way = is_moving(plan) or any(work.is_in_flight for work in plan.disruptions)
+        stalls = stalls and not (are_replaced or is_under_way)
         words += "; no majority is admitted, so check the hook and the database" * stalls
         lasting = set(names) <= set(needing_person(observed, plan).get(Phase.RUNNING, ()))
         yield Mismatch(first.reason.value, words, lasting, stalls=stalls)

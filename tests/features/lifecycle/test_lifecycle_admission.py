@@ -184,3 +184,14 @@ def test_silent_hook_stalls_the_fleet(answer: HookResult) -> None:
     assert "check the hook and the database" in web.said
     web.hooks.scripts["etcd"] = voters
     web.converge()
+
+
+def test_coming_voter_ends_the_stall() -> None:
+    """A group without an admitted majority is not stalled while a VM is created that may bring it back."""
+    web, voters = group(replicas=2)
+    voters.out = {vm(2)}
+    web.until(lambda: web.stalled == "NotAdmitted", 15)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("create"), 5)
+    assert web.stalled is None
+    web.until(lambda: web.tags[tags.ADMITTED] == "1 3", 10)
