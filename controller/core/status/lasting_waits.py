@@ -5,6 +5,7 @@ No circle is searched for. If work is outstanding, nothing is in progress and no
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -200,7 +201,7 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
     memory = context.memory
     has_refusal = memory.unavailable or memory.half_open
-    was_refused = memory.lasting_wait and has_refusal and _is_about_creation(plan)
+    was_refused = memory.lasting_wait and has_refusal and _is_about_creation(context, plan)
     if not (was_refused or (memory.is_first_pass and _earlier_refusal(context, plan))):
         return False
     recently = context.now - PROGRESS_DEADLINE
@@ -215,12 +216,12 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     return only_creates and not (has_new_vm or in_flight)
 
 
-def _is_about_creation(plan: Plan) -> bool:
+def _is_about_creation(context: PlanningContext, plan: Plan) -> bool:
     """Whether a plan prepares a creation, makes one, or deletes one that has failed. Refusals are remembered for longer."""
-    needs_successor = any(
-        work.stage is Stage.MARKED and work.action is Action.REPLACE and not work.successor
-        for work in plan.disruptions
-    )
+    marked = (work for work in plan.disruptions if work.stage is Stage.MARKED)
+    leaving = Counter(work.pool for work in marked if work.action is Action.REPLACE)
+    # Any surplus VM takes the place of one that goes, whether it was created for that or not.
+    needs_successor = leaving - context.surplus()
     is_requested = plan.steps or plan.creating or plan.deleting or plan.undeleted_failures
     return bool(needs_successor or is_requested or _retries(plan))
 

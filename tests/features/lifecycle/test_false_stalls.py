@@ -21,6 +21,7 @@ from providers.simulated.world.scenario import (
     RefusedChange,
 )
 from tests.features.autoscale.test_warm_pool import warm_fleet
+from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
@@ -325,3 +326,29 @@ def test_rollout_awaits_repair_of_young_vm() -> None:
     web.run(30)
     assert web.stalled is None
     web.until(lambda: vm(10) not in web.vms, 40)
+
+
+def test_surplus_vm_awaits_no_refused_successor() -> None:
+    """A stall ends when a VM is marked whose place another has taken, although a creation was refused before."""
+    web = RunningFleet(replicas=0, update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 2
+    web.scenario(capacity=(CapacityLimit(0, zone="2"), CapacityLimit(0, zone="3")))
+    web.edit(replicas=1)
+    web.converge()
+    (own,) = web.vms
+    for name in ("anna", "bert"):
+        create_by_hand(web, name, "1", image(OLD))
+    web.edit(replicas=3, adopt=["anna", "bert"])
+    web.run(15)
+    web.by_hand("anna", PowerOperation.POWER_OFF)
+    web.ask(own, action=Action.RESTART)
+    web.until(lambda: web.stalled == "Availability", 30)
+    web.by_hand("anna", PowerOperation.START)
+    web.skip(5)
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, ""))
+    web.hold("anna", "bert")
+    web.edit(NEW, replicas=2)
+    web.metadata["annotations"] = {"evenkeel/approve": web.preview().plan.approval.token}
+    web.edit()
+    web.one_pass()
+    assert ([work.stage for work in web.plan.disruptions], web.stalled) == (["Marked"], None)
