@@ -269,10 +269,10 @@ async def _read_found_orphans(
         return observation
     found = orphans.find_orphans(fleet, names_to_search, listed, observation.memory)
     observed = replace(observation.observed, orphans=found)
-    observation = replace(
-        observation,
-        memory=owned_by_deleted.after_search(observation.memory, names_to_search.present, listed),
-    )
+    # A short list does not show that Azure has deleted what it lacks.
+    if orphans.is_search_complete(names_to_search, observed, listed):
+        memory = owned_by_deleted.after_search(observation.memory, names_to_search.present, listed)
+        observation = replace(observation, memory=memory)
     asked = orphan_deletion.to_confirm(observed, names_to_search, now)
     if not asked:
         return replace(observation, observed=observed)
