@@ -133,5 +133,6 @@ def test_creations_continue_below_the_limit() -> None:
 def test_criteria_are_complete() -> None:
     """The spread has as many criteria as the page explains, and a new one has to be documented."""
     assert _CRITERIA == (
-        "tier", "pool", "fleet", "fault_domain", "mix", "priority", "quality", "last", "age", "rank"
+        "tier", "pool", "fleet", "fault_domain", "mix", "priority", "quality", "last", "age", "rank",
+        "succession",
     )  # fmt: skip
