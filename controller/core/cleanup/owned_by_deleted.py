@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 EARLIER_VM = ""
 """Stands for a deleted VM whose name another one has by now, as after the loss of the tags."""
+_MAX_RESOURCES = 20_000
+"""Only a complete search ends an entry, and a fleet may never have one. Beyond this number, the oldest are forgotten."""
 
 
 def note_deletions(memory: Memory, members: Iterable[Member]) -> Memory:
@@ -27,7 +29,7 @@ def note_deletions(memory: Memory, members: Iterable[Member]) -> Memory:
     found = {
         one.lower(): member.name for member in members for one in member.instance.owned_resources
     }
-    owned = {**dict(memory.owned_by_deleted), **found}
+    owned = dict(list((dict(memory.owned_by_deleted) | found).items())[-_MAX_RESOURCES:])
     names = set(owned.values())
     created = dict(memory.deleted_created_at) | {vm.name: vm.instance.created_at for vm in members}
     return replace(

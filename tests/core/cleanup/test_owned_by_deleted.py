@@ -44,6 +44,14 @@ def found_after(memory: Memory, *listed: OrphanedResource, **over: Any) -> Obser
     return orphan_deletion.with_confirmed(replace(seen, orphans=found), sure)
 
 
+def test_memory_is_bounded_without_searches() -> None:
+    """However many resources no search has confirmed, a process keeps only the latest ones."""
+    full = Memory(owned_by_deleted=tuple((f"disk-{n}", "web-000001") for n in range(20_000)))
+    member = a_member(2, owned_resources=("latest",))
+    kept = dict(owned_by_deleted.note_deletions(full, [member]).owned_by_deleted)
+    assert (len(kept), "disk-0" in kept, "latest" in kept) == (20_000, False, True)
+
+
 def test_detached_disk_is_only_reported() -> None:
     """Of two disks with the name and the tags of a deleted VM, the one that was detached before is only reported."""
     own, saved = a_disk(minutes=None), a_disk(f"_disk2_{DIGITS}", None)
