@@ -39,23 +39,25 @@ def test_down_vm_needs_no_turn(age: int) -> None:
     assert web.names("restart") == [vm(3), vm(1), vm(2)]
 
 
-def test_silent_vm_needs_no_turn() -> None:
-    """A VM without a health report gets an operation first, and the operation stops there if none comes."""
+def stalled_by_silent_vm() -> RunningFleet:
+    """Return a fleet whose restart has stopped, because its third VM has no health report."""
     web = RunningFleet(update=NO_SURGE)
     web.skip(30)
     set_health(web, vm(3), Health.UNKNOWN)
     web.edit(operations=[RESTART])
     web.until(lambda: web.stalled, 40)
+    return web
+
+
+def test_silent_vm_needs_no_turn() -> None:
+    """A VM without a health report gets an operation first, and the operation stops there if none comes."""
+    web = stalled_by_silent_vm()
     assert (web.names("restart"), web.stalled) == ([vm(3)], "NotServing")
 
 
 def test_rollout_replaces_silent_restarted_vm() -> None:
     """A VM that has not served since an operation is replaced by a later rollout, as an unhealthy one is."""
-    web = RunningFleet(update=NO_SURGE)
-    web.skip(30)
-    set_health(web, vm(3), Health.UNKNOWN)
-    web.edit(operations=[RESTART])
-    web.until(lambda: web.stalled, 40)
+    web = stalled_by_silent_vm()
     web.edit(NEW)
     web.converge()
     assert (web.names("delete")[0], web.images) == (vm(3), {NEW: 3})

@@ -192,14 +192,20 @@ def test_wave_without_record_holds_later_ones() -> None:
     assert build_overview(DEV_FIRST, found, world.region.clock.now).edit_obstacle(1)
 
 
-@pytest.mark.parametrize("restarts", [1, 2])
-def test_undone_restart_proves_no_template(restarts: int) -> None:
-    """A restart that is undone before a VM has served with the template lets no later wave begin."""
+def with_untried_template() -> ManyFleets:
+    """Return two waves with a new image, which the first has got together with ``update``."""
     world = ManyFleets(DEV_FIRST, ENVS)
     world.edit("dev", update=None)
     world.run(2)
     world.edit("dev", "prod", template=template(NEW), update=quick(0))
     world.run(2)
+    return world
+
+
+@pytest.mark.parametrize("restarts", [1, 2])
+def test_undone_restart_proves_no_template(restarts: int) -> None:
+    """A restart that is undone before a VM has served with the template lets no later wave begin."""
+    world = with_untried_template()
     for command in (*["restart"] * restarts, "undo"):
         world.command("dev", command)
     world.run(8)
@@ -257,11 +263,7 @@ def test_adding_update_withholds_no_vm() -> None:
 @pytest.mark.parametrize("is_begun", [False, True])
 def test_reverted_edit_proves_no_template(is_begun: bool) -> None:
     """An edit that is reverted to an untried template lets no later wave begin before a VM serves with that."""
-    world = ManyFleets(DEV_FIRST, ENVS)
-    world.edit("dev", update=None)
-    world.run(2)
-    world.edit("dev", "prod", template=template(NEW), update=quick(0))
-    world.run(2)
+    world = with_untried_template()
     if not is_begun:
         world.command("dev", "pause")
     world.edit("dev", template=template("3.0.0"))
