@@ -29,7 +29,8 @@ def note_deletions(memory: Memory, members: Iterable[Member]) -> Memory:
     found = {
         one.lower(): member.name for member in members for one in member.instance.owned_resources
     }
-    owned = dict(list((dict(memory.owned_by_deleted) | found).items())[-_MAX_RESOURCES:])
+    oldest_first = list((dict(memory.owned_by_deleted) | found).items())
+    owned = dict(oldest_first[-_MAX_RESOURCES:])
     names = set(owned.values())
     created = dict(memory.deleted_created_at) | {vm.name: vm.instance.created_at for vm in members}
     return replace(
