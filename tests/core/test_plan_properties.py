@@ -142,8 +142,13 @@ def serving_at_last(member: Member) -> Member:
     """A VM after the start or recovery that a scale-in waits for. One that has failed or is being deleted stays so."""
     if classify(member.instance, NOW) in LEAVING:
         return member
+    extensions = member.instance.extensions and tuple(
+        replace(extension, state=ProvisioningState.SUCCEEDED)
+        for extension in member.instance.extensions
+    )
     instance = replace(
         member.instance,
+        extensions=extensions,
         provisioning_state=ProvisioningState.SUCCEEDED,
         power_state=PowerState.RUNNING,
         health=Health.HEALTHY,

@@ -57,6 +57,7 @@ class ServingCounts:
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
         doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
         not_up: The other VMs that only may serve. They replace none of the ``doubted`` ones.
+        degraded: Those of ``not_up`` for which Azure shows a failure. They replace only each other.
     """
 
     serving: Mapping[str, Answer]
@@ -69,6 +70,7 @@ class ServingCounts:
     unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
     doubted: frozenset[str] = frozenset()
     not_up: frozenset[str] = frozenset()
+    degraded: frozenset[str] = frozenset()
 
     def available(self, pool: str | None) -> int:
         """Count the VMs of a pool, or of the fleet, that certainly serve."""
@@ -84,8 +86,8 @@ class ServingCounts:
         serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)
-            if member.name in self.doubted:
-                present -= sum(pool in {None, self.pools[name]} for name in self.not_up)
+            if worse := self._less_likely_to_serve(member.name):
+                present -= sum(pool in {None, self.pools[name]} for name in worse)
             elif self.starting and pool is None and answer is Answer.UNKNOWN:
                 present -= self._starting_elsewhere(member.name)
             if member.name not in (unreached := self.unreached.get(pool, ())):
@@ -117,12 +119,22 @@ class ServingCounts:
             {where: names - {name} for where, names in self.unreached.items()},
             self.doubted,
             self.not_up - {name},
+            self.degraded - {name},
         )
 
     def not_awaiting(self, lasting: set[str]) -> ServingCounts:
         """Return the counts in which no VM waits for those that will stay as they are."""
         starting = {pool: names - lasting for pool, names in self.starting.items()}
-        return replace(self, starting=starting, not_up=self.not_up - lasting)
+        return replace(
+            self, starting=starting, not_up=self.not_up - lasting, degraded=self.degraded - lasting
+        )
+
+    def _less_likely_to_serve(self, name: str) -> frozenset[str]:
+        """Return the VMs that may serve and yet do not replace this one, which may serve, too."""
+        if name in self.doubted:
+            return self.not_up
+        is_only_unconfirmed = name in self.not_up and name not in self.degraded
+        return self.degraded if is_only_unconfirmed else frozenset()
 
     def _starting_elsewhere(self, name: str) -> int:
         """Count the starting VMs of other pools, unless this VM is starting, too."""
@@ -174,6 +186,9 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
         unreached=unreached,
         doubted=doubted,
         not_up=frozenset(sources) - doubted,
+        degraded=frozenset(
+            name for name in sources if context.availability[name].phase is Phase.DEGRADED
+        ),
     )
 
 

@@ -228,6 +228,15 @@ def test_degraded_vm_replaces_no_unseen_one() -> None:
         assert list(plan(a_fleet(1), seen, Memory(), NOW).victims) == victims
 
 
+@pytest.mark.parametrize(("is_locked", "victims"), [(True, ()), (False, ("web-000002",))])
+def test_degraded_vm_replaces_no_starting_one(victims: tuple[str], *, is_locked: bool) -> None:
+    """A scale-in keeps a VM that is starting rather than a degraded one, whatever the spread, and waits if that one is locked."""
+    degraded = a_member(2, "2", provisioning_state=ProvisioningState.FAILED)
+    members = [a_member(1, "1"), degraded, a_member(3, "1", health=Health.INITIALIZING)]
+    seen = observed(members, locks=[a_lock(degraded.name)] if is_locked else [])
+    assert plan(a_fleet(2), seen, Memory(), NOW).victims == victims
+
+
 @pytest.mark.parametrize("record", ["1a/r+{}", "1a/r@{0}+{0}"])
 @pytest.mark.parametrize(
     ("third", "is_deleted"), [(Health.UNHEALTHY, False), (Health.HEALTHY, True)]
