@@ -4,6 +4,7 @@ A VM belongs to the pool in its tag. VMs without such a tag, and those of a pool
 assigned together, so that a fleet that is split into pools, or whose pools are renamed, keeps its VMs: first to pools
 with their template, then to pools with their size, as long as these lack VMs. A VM of a removed pool fills a pool with only
 its template, or only its size, if that pool is new: otherwise a database could take the place of a missing web server.
+One that fits none follows the VMs of its pool that have its template.
 
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
@@ -157,6 +158,9 @@ class _Assignment:
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
         self._origins: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
+        self._arrivals: dict[str, set[tuple[str | None, str | None]]] = {
+            pool.name: set() for pool in fleet.pools
+        }
         self._had_spot = {
             name
             for vm in members
@@ -168,6 +172,9 @@ class _Assignment:
                 name = tagged[member.name].name
                 self._templates[name].add(member.fingerprint)
                 self._origins[name].add(member.instance.tags.get(FORMER_POOL))
+                self._arrivals[name].add(
+                    (member.instance.tags.get(FORMER_POOL), member.fingerprint)
+                )
                 self._sizes[name].add(member.instance.size.lower())
                 self._lacking[name] -= _counts(member, now) and member.name not in additional
 
@@ -185,6 +192,7 @@ class _Assignment:
         self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
+        self.fill(members, self.has_sibling)
 
     def add_beside(self, member: Member, original: str) -> None:
         """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
@@ -200,6 +208,10 @@ class _Assignment:
         has_neighbour = not _is_free(member) and member.pool in self._origins[pool.name]
         has_alike = member.fingerprint in self._templates[pool.name]
         return (has_neighbour or has_alike) and _has_size(pool, member)
+
+    def has_sibling(self, pool: Pool, member: Member) -> bool:
+        """Whether a VM of the same removed pool and template has joined a pool, so that only the size tells them apart."""
+        return (member.pool, member.fingerprint) in self._arrivals[pool.name]
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""
@@ -265,6 +277,8 @@ class _Assignment:
         pool = max(pools, key=lambda one: self._lacking[one.name])
         self.pools[member.name] = pool
         self._lacking[pool.name] -= 1
+        if not _is_free(member):
+            self._arrivals[pool.name].add((member.pool, member.fingerprint))
 
 
 def _is_free(member: Member) -> bool:

@@ -11,6 +11,7 @@ import pytest
 
 from controller.core.model.observed import Member
 from controller.core.model.pools import assign_pools
+from controller.core.model.tags import FORMER_POOL
 from controller.spec.values import Pool, SizeChoice
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, TEMPLATE, a_fleet, a_member, a_pool
@@ -110,6 +111,19 @@ def test_pools_with_one_template_differ_in_size() -> None:
     assert pools_of(pools, database) == {"web-000001": "front"}
     assert pools_of(pools, database, moved)["web-000001"] == "front"
     assert "web-000001" not in pools_of(pools, database, front)
+
+
+@pytest.mark.parametrize("is_tagged", [False, True])
+def test_vm_of_other_size_follows_siblings(*, is_tagged: bool) -> None:
+    """If a pool gets another name and template, a VM whose size it does not list joins it too, unless its template differs."""
+    pools = (a_pool(3, name="new", template=WINDOWS),)
+    sibling = replace(a_member(1), pool="old")
+    if is_tagged:
+        sibling = replace(a_member(1, tags={FORMER_POOL: "old"}), pool="new")
+    larger = replace(a_member(2, **OTHER), pool="old")
+    database = replace(a_member(3, **OTHER), pool="old", fingerprint="v1:db")
+    assert pools_of(pools, sibling, larger, database) == {sibling.name: "new", larger.name: "new"}
+    assert pools_of(pools, larger) == {}
 
 
 def test_evicted_vms_fill_no_place() -> None:
