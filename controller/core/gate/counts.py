@@ -57,7 +57,8 @@ class ServingCounts:
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
         doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
         not_up: The other VMs that only may serve. They replace none of the ``doubted`` ones.
-        degraded: Those of ``not_up`` for which Azure shows a failure. They replace only each other.
+        in_time: Those of ``not_up`` that are starting and still have time to be confirmed.
+        degraded: Those of ``not_up`` for which Azure shows a failure. They replace none of ``in_time``.
     """
 
     serving: Mapping[str, Answer]
@@ -70,6 +71,7 @@ class ServingCounts:
     unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
     doubted: frozenset[str] = frozenset()
     not_up: frozenset[str] = frozenset()
+    in_time: frozenset[str] = frozenset()
     degraded: frozenset[str] = frozenset()
 
     def available(self, pool: str | None) -> int:
@@ -86,15 +88,14 @@ class ServingCounts:
         serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)
-            if worse := self._less_likely_to_serve(member.name):
-                present -= sum(pool in {None, self.pools[name]} for name in worse)
-            elif self.starting and pool is None and answer is Answer.UNKNOWN:
-                present -= self._starting_elsewhere(member.name)
+            left_out = self._no_substitutes(member.name, pool) if answer is Answer.UNKNOWN else 0
+            present -= left_out
             if member.name not in (unreached := self.unreached.get(pool, ())):
                 present -= len(unreached)
             # A VM that does not count itself needs one other less.
             if present + is_unseen <= desired:
-                return Blocked(Prevented.AVAILABILITY, _words(pool, answer, present, desired))
+                words = _words(pool, answer, present, desired, left_out)
+                return Blocked(Prevented.AVAILABILITY, words)
         return None
 
     def without(self, member: Member) -> ServingCounts:
@@ -119,6 +120,7 @@ class ServingCounts:
             {where: names - {name} for where, names in self.unreached.items()},
             self.doubted,
             self.not_up - {name},
+            self.in_time,
             self.degraded - {name},
         )
 
@@ -129,19 +131,15 @@ class ServingCounts:
             self, starting=starting, not_up=self.not_up - lasting, degraded=self.degraded - lasting
         )
 
-    def _less_likely_to_serve(self, name: str) -> frozenset[str]:
-        """Return the VMs that may serve and yet do not replace this one, which may serve, too."""
-        if name in self.doubted:
-            return self.not_up
-        is_only_unconfirmed = name in self.not_up and name not in self.degraded
-        return self.degraded if is_only_unconfirmed else frozenset()
-
-    def _starting_elsewhere(self, name: str) -> int:
-        """Count the starting VMs of other pools, unless this VM is starting, too."""
+    def _no_substitutes(self, name: str, pool: str | None) -> int:
+        """Count the VMs of a pool, or of the fleet, that may serve and yet cannot take the place of this one."""
+        if name in self.doubted or name in self.in_time:
+            worse = self.not_up if name in self.doubted else self.degraded
+            return sum(pool in {None, self.pools[other]} for other in worse)
         own = self.pools[name]
-        if name in self.starting.get(own, ()):
+        if pool is not None or not self.starting or name in self.starting.get(own, ()):
             return 0
-        return sum(len(names) for pool, names in self.starting.items() if pool != own)
+        return sum(len(names) for where, names in self.starting.items() if where != own)
 
     def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:
         """Return the counts that include a VM: those of its pool and of the fleet."""
@@ -172,8 +170,8 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
     unsure = [one for one in members if serving[one.name] is Answer.UNKNOWN]
     counted = [one for one in unsure if one.name not in unseen and one.name not in unanswered]
     starting = _starting(context, counted) if len(context.fleet.pools) > 1 else {}
-    sources = {one.name: context.availability[one.name].source for one in counted}
-    doubted = frozenset(name for name, source in sources.items() if source in _OUTSIDE_THE_VM)
+    states = {one.name: context.availability[one.name] for one in counted}
+    not_up = {name: state for name, state in states.items() if state.source not in _OUTSIDE_THE_VM}
     unreached: dict[str | None, frozenset[str]] = {}
     for name in (context.unreached & serving.keys()) - unanswered:
         for where in (pools[name], None) if serving[name] is Answer.YES else ():
@@ -184,11 +182,10 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
         with_unanswered=every,
         starting=starting,
         unreached=unreached,
-        doubted=doubted,
-        not_up=frozenset(sources) - doubted,
-        degraded=frozenset(
-            name for name in sources if context.availability[name].phase is Phase.DEGRADED
-        ),
+        doubted=frozenset(states.keys() - not_up.keys()),
+        not_up=frozenset(not_up),
+        in_time=frozenset(name for name, state in not_up.items() if state.is_starting),
+        degraded=frozenset(name for name, state in not_up.items() if state.phase is Phase.DEGRADED),
     )
 
 
@@ -210,9 +207,10 @@ def _starting(context: PlanningContext, members: Iterable[Member]) -> dict[str, 
     return {pool: frozenset(names) for pool, names in found.items()}
 
 
-def _words(pool: str | None, answer: Answer, present: int, wanted: int) -> str:
+def _words(pool: str | None, answer: Answer, present: int, wanted: int, left_out: int) -> str:
     where = f" of pool {pool}" if pool else ""
     vms = f"{present} VM{where}" if present == 1 else f"{present} VMs{where}"
     serve, run = ("serves", "is known to run") if present == 1 else ("serve", "are known to run")
     only = "only " * (present < wanted)
-    return f"{only}{vms} {serve if answer is Answer.YES else run}, and {wanted} {'is' if wanted == 1 else 'are'} needed; more must serve before one is deleted"
+    besides = f" besides {left_out} that cannot take its place" if left_out else ""
+    return f"{only}{vms} {serve if answer is Answer.YES else run}{besides}, and {wanted} {'is' if wanted == 1 else 'are'} needed; more must serve before one is deleted"

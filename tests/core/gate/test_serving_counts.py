@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -235,6 +236,18 @@ def test_degraded_vm_replaces_no_starting_one(victims: tuple[str], *, is_locked:
     members = [a_member(1, "1"), degraded, a_member(3, "1", health=Health.INITIALIZING)]
     seen = observed(members, locks=[a_lock(degraded.name)] if is_locked else [])
     assert plan(a_fleet(2), seen, Memory(), NOW).victims == victims
+    named = plan(a_fleet(2, scale_in=ScaleIn(remove=("web-000003",))), seen, Memory(), NOW)
+    assert named.blocked[0].detail.startswith("2 VMs are known to run besides 1 that cannot")
+
+
+def test_overdue_vm_goes_before_degraded_one() -> None:
+    """A VM that has been starting for days is not kept in place of a degraded one that reports health."""
+    long_ago = NOW - timedelta(days=3)
+    degraded = a_member(2, "2", provisioning_state=ProvisioningState.FAILED, health=Health.HEALTHY)
+    overdue = a_member(3, "1", health=Health.INITIALIZING, created_at=long_ago)
+    memory = Memory(unconfirmed_since=((overdue.name, long_ago),))
+    seen = observed([a_member(1, "1"), degraded, overdue])
+    assert plan(a_fleet(2), seen, memory, NOW).victims == (overdue.name,)
 
 
 @pytest.mark.parametrize("record", ["1a/r+{}", "1a/r@{0}+{0}"])
