@@ -6,7 +6,6 @@ deletion is approved: a merge can remove a pool by mistake, and its VMs may hold
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of
@@ -36,7 +35,6 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
     steps: list[Tag] = []
     with_role = context.observed.with_role
-    followed = {member.pool for member in with_role} | _with_several_templates(context)
     present = {pool.name for pool in context.fleet.pools}
     for member in (*context.by_phase.active, *context.by_phase.failed, *with_role):
         pool = context.pool_of(member)
@@ -59,18 +57,11 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
                 else "the fleet has no pools any more"
             )
             tags[POOL] = pool.name or None
-            # VMs with a role or another template that get their tag in a later pass must still find where this one has gone.
-            if member.pool and member.pool in followed and len(found) < TAG_LIMIT:
+            # VMs that get their tag in a later pass must still find where this one has gone.
+            if member.pool and len(found) < TAG_LIMIT:
                 tags[FORMER_POOL] = member.pool
         steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
     draft.add_steps(steps[:MAX_TAGS_PER_PASS])
-
-
-def _with_several_templates(context: PlanningContext) -> set[str | None]:
-    """Return the pools that are no longer in the spec, and whose VMs do not all have the same template."""
-    present = {pool.name for pool in context.fleet.pools}
-    kinds = {(vm.pool, vm.fingerprint) for vm in context.by_phase.active if vm.pool not in present}
-    return {pool for pool, count in Counter(pool for pool, _ in kinds).items() if count > 1}
 
 
 def remove_members(

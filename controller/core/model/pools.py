@@ -4,7 +4,7 @@ A VM belongs to the pool in its tag. VMs without such a tag, and those of a pool
 assigned together, so that a fleet that is split into pools, or whose pools are renamed, keeps its VMs: first to pools
 with their template, then to pools with their size, as long as these lack VMs. A VM of a removed pool fills a pool with only
 its template, or only its size, if that pool is new: otherwise a database could take the place of a missing web server.
-One that fits none follows the VMs of its pool that have its template.
+One that fits none follows the VMs of its pool and template into a new pool.
 
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
@@ -17,7 +17,7 @@ Warm, kept and quarantined VMs take no place in a pool. They go where the other 
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.model.availability import (
     FAILED_OR_EVICTED,
@@ -141,6 +141,13 @@ def _most(pool: Pool) -> int:
     return pool.autoscale.max_replicas if pool.autoscale else pool.count
 
 
+class _Origin(NamedTuple):
+    """The former pool of a VM, if it had one, and its template."""
+
+    pool: str | None
+    fingerprint: str | None
+
+
 class _Assignment:
     """The pools assigned so far, how many VMs each pool lacks, and the templates of the VMs that have its tag."""
 
@@ -157,10 +164,7 @@ class _Assignment:
         self._lacking = {pool.name: pool.count for pool in fleet.pools}
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
-        self._origins: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
-        self._arrivals: dict[str, set[tuple[str | None, str | None]]] = {
-            pool.name: set() for pool in fleet.pools
-        }
+        self._origins: dict[str, set[_Origin]] = {pool.name: set() for pool in fleet.pools}
         self._had_spot = {
             name
             for vm in members
@@ -171,10 +175,8 @@ class _Assignment:
             if member.name in tagged:
                 name = tagged[member.name].name
                 self._templates[name].add(member.fingerprint)
-                self._origins[name].add(member.instance.tags.get(FORMER_POOL))
-                self._arrivals[name].add(
-                    (member.instance.tags.get(FORMER_POOL), member.fingerprint)
-                )
+                former = member.instance.tags.get(FORMER_POOL)
+                self._origins[name].add(_Origin(former, member.fingerprint))
                 self._sizes[name].add(member.instance.size.lower())
                 self._lacking[name] -= _counts(member, now) and member.name not in additional
 
@@ -205,13 +207,18 @@ class _Assignment:
 
     def has_peers(self, pool: Pool, member: Member) -> bool:
         """Whether a pool has VMs like this one or from its pool, as after a renaming whose tagging was interrupted."""
-        has_neighbour = not _is_free(member) and member.pool in self._origins[pool.name]
+        has_neighbour = not _is_free(member) and member.pool in self._former_pools(pool)
         has_alike = member.fingerprint in self._templates[pool.name]
         return (has_neighbour or has_alike) and _has_size(pool, member)
 
     def has_sibling(self, pool: Pool, member: Member) -> bool:
-        """Whether a VM of the same removed pool and template has joined a pool, so that only the size tells them apart."""
-        return (member.pool, member.fingerprint) in self._arrivals[pool.name]
+        """Whether a pool has only VMs from the pool of this one, and among them one that differs in nothing but its size."""
+        has_twin = _Origin(member.pool, member.fingerprint) in self._origins[pool.name]
+        is_renamed = self._former_pools(pool) == {member.pool}
+        return member.fingerprint is not None and has_twin and is_renamed
+
+    def _former_pools(self, pool: Pool) -> set[str | None]:
+        return {origin.pool for origin in self._origins[pool.name]}
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""
@@ -278,7 +285,7 @@ class _Assignment:
         self.pools[member.name] = pool
         self._lacking[pool.name] -= 1
         if not _is_free(member):
-            self._arrivals[pool.name].add((member.pool, member.fingerprint))
+            self._origins[pool.name].add(_Origin(member.pool, member.fingerprint))
 
 
 def _is_free(member: Member) -> bool:

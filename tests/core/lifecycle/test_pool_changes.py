@@ -13,7 +13,7 @@ from controller.core.model.observed import Member, Memory
 from controller.core.model.phrases import until_approved
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.steps import Plan, Tag
-from controller.core.model.tags import POOL
+from controller.core.model.tags import FORMER_POOL, POOL
 from controller.core.plan import plan
 from controller.core.scaling.batches import delete_batch
 from controller.spec.values import Fleet, Placement, Quorum, SizeChoice
@@ -184,9 +184,8 @@ def test_kept_vms_get_their_pool_tag(before: str | None, after: str) -> None:
     made = planned(
         a_fleet(pools=(a_pool(3, name=after),)), of_pool(before, {"1": 1, "2": 1, "3": 1})
     )
-    assert [step.tags for step in made.steps if isinstance(step, Tag)] == [
-        {POOL: after or None}
-    ] * 3
+    written = {POOL: after or None} | ({FORMER_POOL: before} if before else {})
+    assert [step.tags for step in made.steps if isinstance(step, Tag)] == [written] * 3
     assert len(made.steps) == 3
 
 

@@ -126,6 +126,15 @@ def test_vm_of_other_size_follows_siblings(*, is_tagged: bool) -> None:
     assert pools_of(pools, larger) == {}
 
 
+def test_other_size_follows_only_proven_rename() -> None:
+    """A VM of another size stays behind if the pool has VMs of its own, or if nothing tells the templates."""
+    pools = (a_pool(3, name="web", template=WINDOWS),)
+    sibling, larger = (replace(vm, pool="db") for vm in (a_member(1), a_member(2, **OTHER)))
+    assert larger.name not in pools_of(pools, sibling, larger, replace(a_member(3), pool="web"))
+    adopted = [replace(vm, fingerprint=None) for vm in (sibling, larger)]
+    assert larger.name not in pools_of(pools, *adopted)
+
+
 def test_evicted_vms_fill_no_place() -> None:
     """An evicted VM does not take the place of a running one."""
     evicted = a_member(1, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED)

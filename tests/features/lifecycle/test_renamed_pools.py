@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from controller.core.model import tags
-from providers.base import Priority, SingleDelete
+from providers.base import LockLevel, Priority, SingleDelete
 from providers.operations import TagChange
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
@@ -25,6 +27,17 @@ def test_failed_creation_holds_no_place() -> None:
     web.by_hand(vm(1), SingleDelete())
     web.run(40)
     assert (web.names("create"), web.serving) == ([vm(4)], {vm(2), vm(3)})
+
+
+def test_resized_vm_follows_in_later_pass() -> None:
+    """A VM of an unlisted size that gets its tag later than the others keeps its place in a renamed and edited pool."""
+    web = RunningFleet(**pools(blue=3))
+    web.region.world.store(replace(web.region.vm(vm(3)), size="Standard_D4s_v5"))
+    web.lock(vm(3), LockLevel.READ_ONLY)
+    web.edit(**pools(NEW, front=3))
+    web.run(5)
+    assert web.vms[vm(1)].tags[tags.POOL] == "front"
+    assert web.names("create") == []
 
 
 def test_regular_base_follows_its_pool() -> None:
