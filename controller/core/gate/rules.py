@@ -132,11 +132,18 @@ def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return failed_deletions.blocker(ledger.context, name) if proposal.deletes else None
 
 
-def _meltdown(ledger: Ledger, _: Proposal) -> Blocked | None:
-    """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it."""
+def _meltdown(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it.
+
+    A failed creation with an outdated template has another reason. Its place may be the one that the corrected template needs.
+    """
     context = ledger.context
     is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
-    if is_overridden or not limits.is_meltdown(context.fleet, context.by_phase):
+    if (
+        is_overridden
+        or proposal.is_outdated
+        or not limits.is_meltdown(context.fleet, context.by_phase)
+    ):
         return None
     return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context))
 

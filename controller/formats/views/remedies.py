@@ -34,7 +34,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.SET_LIMIT: "split the fleet",
     Prevented.COST_LIMIT: "raise the limit, use fewer or cheaper VMs, or supply what is unknown",
     Prevented.OVERSHOOT: "remove what keeps these VMs, such as a lock",
-    Prevented.MELTDOWN: "find the common cause; then replace the VMs, or lift the guard with `limits.overrides`",
+    Prevented.MELTDOWN: "remove the common cause, or lift the guard with `limits.overrides`",
     Prevented.MAX_DELETE: "wait for the next pass; if `maxDelete` is 0, raise it",
     Prevented.APPROVAL: "review the plan, then approve it",
     Prevented.NOT_OURS: "add the VM to `adopt`, or leave it unmanaged",

@@ -11,7 +11,12 @@ from controller.core.model import tags
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete
-from providers.simulated.world.scenario import BadTemplate
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    CreationFault,
+    CreationOutcome,
+    TemplateOutcome,
+)
 from tests.harness.running_fleet import (
     IMAGE,
     NEW,
@@ -131,3 +136,20 @@ def test_second_try_succeeds_excluded_vm() -> None:
     web.edit(NEW)
     web.until(lambda: web.rollout.state == "RolledBack")
     assert down in {request.zone for request in web.sent("create")}
+
+
+def test_corrected_template_ends_a_meltdown() -> None:
+    """A creation that hangs in a meltdown is kept until the template is corrected, and then does not stop the rollout."""
+    web = RunningFleet(replicas=1, update=quick())
+    web.missing = 4
+    fails = TemplateOutcome.PROVISIONING_FAILS
+    web.scenario(bad_templates=(BadTemplate(OLD, outcome=fails, since=web.region.clock.elapsed),))
+    web.edit(replicas=4)
+    web.run(25)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, at=web.region.clock.elapsed),))
+    web.edit(replicas=5)
+    web.run(35)
+    assert (web.stalled, web.names("delete")) == ("Meltdown", [])
+    web.edit(NEW)
+    web.converge()
+    assert web.images == {NEW: 5}

@@ -115,7 +115,7 @@ class People:
             if again and obstacle in _NAME_SILENT_VMS:
                 self._replace_unfinished_vms(ref)
             if again and obstacle:
-                self._give_up_vms(ref, obstacle)
+                self._give_up_vms(ref)
             self._undo_mistakes(ref)
             self._allow_zones_of_slots(ref)
             if obstacle == "IdentityMismatch":
@@ -205,12 +205,11 @@ class People:
             elif vm.health is not Health.HEALTHY:
                 region.store(replace(vm, health=Health.HEALTHY))
 
-    def _give_up_vms(self, ref: ScaleSetRef, obstacle: str) -> None:
-        """Deallocate and replace VMs with a bad template: in a meltdown, in a group without a majority, or if they may have a job."""
+    def _give_up_vms(self, ref: ScaleSetRef) -> None:
+        """Deallocate and replace VMs with a bad template that may have a job, or a vote in a group without a majority."""
         world, now = self._world, self._world.checker.moment(ref)
         traits, broken = world.options.traits, now.members.keys() - now.healthy
-        lacks_majority = traits.quorum and 2 * len(broken) >= len(now.members)
-        if not (lacks_majority or obstacle == "Meltdown"):
+        if not (traits.quorum and 2 * len(broken) >= len(now.members)):
             kept = self._waiting(ref, Prevented.DRAIN_STUCK, Prevented.IDLE_UNKNOWN)
             broken &= kept if traits.workers else set()
         for name in sorted(broken):
