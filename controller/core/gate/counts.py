@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import hides_health
+from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model.availability import (
     Answer,
     AvailabilitySource,
@@ -57,7 +58,7 @@ class ServingCounts:
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
         doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
         not_up: The other VMs that only may serve. They replace none of the ``doubted`` ones.
-        in_time: Those of ``not_up`` that are starting and still have time to be confirmed.
+        in_time: Those of ``not_up`` that are starting, and within the progress deadline.
         degraded: Those of ``not_up`` for which Azure shows a failure. They replace none of ``in_time``.
     """
 
@@ -184,7 +185,9 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
         unreached=unreached,
         doubted=frozenset(states.keys() - not_up.keys()),
         not_up=frozenset(not_up),
-        in_time=frozenset(name for name, state in not_up.items() if state.is_starting),
+        in_time=frozenset(
+            vm.name for vm in counted if vm.name in not_up and is_ordinary_start(context, vm)
+        ),
         degraded=frozenset(name for name, state in not_up.items() if state.phase is Phase.DEGRADED),
     )
 

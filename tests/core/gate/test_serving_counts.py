@@ -233,7 +233,8 @@ def test_degraded_vm_replaces_no_unseen_one() -> None:
 def test_degraded_vm_replaces_no_starting_one(victims: tuple[str], *, is_locked: bool) -> None:
     """A scale-in keeps a VM that is starting rather than a degraded one, whatever the spread, and waits if that one is locked."""
     degraded = a_member(2, "2", provisioning_state=ProvisioningState.FAILED)
-    members = [a_member(1, "1"), degraded, a_member(3, "1", health=Health.INITIALIZING)]
+    starting = a_member(3, "1", health=Health.INITIALIZING, created_at=NOW)
+    members = [a_member(1, "1"), degraded, starting]
     seen = observed(members, locks=[a_lock(degraded.name)] if is_locked else [])
     assert plan(a_fleet(2), seen, Memory(), NOW).victims == victims
     named = plan(a_fleet(2, scale_in=ScaleIn(remove=("web-000003",))), seen, Memory(), NOW)
@@ -245,9 +246,8 @@ def test_overdue_vm_goes_before_degraded_one() -> None:
     long_ago = NOW - timedelta(days=3)
     degraded = a_member(2, "2", provisioning_state=ProvisioningState.FAILED, health=Health.HEALTHY)
     overdue = a_member(3, "1", health=Health.INITIALIZING, created_at=long_ago)
-    memory = Memory(unconfirmed_since=((overdue.name, long_ago),))
     seen = observed([a_member(1, "1"), degraded, overdue])
-    assert plan(a_fleet(2), seen, memory, NOW).victims == (overdue.name,)
+    assert plan(a_fleet(2), seen, Memory(), NOW).victims == (overdue.name,)
 
 
 @pytest.mark.parametrize("record", ["1a/r+{}", "1a/r@{0}+{0}"])
