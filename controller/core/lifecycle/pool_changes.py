@@ -19,6 +19,7 @@ from controller.core.model.steps import Tag
 from controller.core.model.tags import FORMER_POOL, POOL, TAG_LIMIT
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.locks import read_only_lock
+from controller.core.rollout.members import has_size
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -33,7 +34,8 @@ MAX_TAGS_PER_PASS = 50
 def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM that stays and whose tags do not name its pool, or name a former one that exists again."""
     deleted = {member.name for member in (*draft.deleted, *context.adopting)}
-    steps: list[Tag] = []
+    with_size: list[Tag] = []
+    other_size: list[Tag] = []
     with_role = context.observed.with_role
     present = {pool.name for pool in context.fleet.pools}
     for member in (*context.by_phase.active, *context.by_phase.failed, *with_role):
@@ -60,8 +62,10 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
             # VMs that get their tag in a later pass must still find where this one has gone.
             if member.pool and len(found) < TAG_LIMIT:
                 tags[FORMER_POOL] = member.pool
+        steps = with_size if has_size(pool, member) else other_size
         steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
-    draft.add_steps(steps[:MAX_TAGS_PER_PASS])
+    # A VM of another size finds its pool only while that has no VMs of its own.
+    draft.add_steps([*other_size, *with_size][:MAX_TAGS_PER_PASS])
 
 
 def remove_members(

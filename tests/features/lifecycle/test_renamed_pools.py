@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tags
 from providers.base import LockLevel, Priority, SingleDelete
 from providers.operations import TagChange
@@ -38,6 +39,16 @@ def test_resized_vm_follows_in_later_pass() -> None:
     web.run(5)
     assert web.vms[vm(1)].tags[tags.POOL] == "front"
     assert web.names("create") == []
+
+
+def test_resized_vm_is_tagged_first() -> None:
+    """A VM of an unlisted size stays in a renamed and edited pool that grows, and that is too large to be tagged in one pass."""
+    count = MAX_TAGS_PER_PASS + 1
+    web = RunningFleet(**pools(blue=count))
+    web.region.world.store(replace(web.region.vm(vm(count)), size="Standard_D4s_v5"))
+    web.edit(**pools(NEW, front=count + 1))
+    web.run(4)
+    assert web.names("create") == [vm(count + 1)]
 
 
 def test_regular_base_follows_its_pool() -> None:
