@@ -48,7 +48,6 @@ class Proposal:
         action: What is done with it. ``REPLACE`` stands for every deletion.
         runner_up: The VM that a scale-in would choose next.
         early: How many VMs may be missing because new ones need their room.
-        is_outdated: It is a failed creation that a rollout would replace if it ran.
     """
 
     member: Member
@@ -58,7 +57,6 @@ class Proposal:
     action: Action = Action.REPLACE
     runner_up: str = ""
     early: int = 0
-    is_outdated: bool = False
 
     @property
     def deletes(self) -> bool:

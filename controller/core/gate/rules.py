@@ -26,6 +26,7 @@ from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.protection.creation_stop import incomplete_template
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -135,15 +136,12 @@ def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 def _meltdown(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it.
 
-    A failed creation with an outdated template has another reason. Its place may be the one that the corrected template needs.
+    A creation that has never started loses nothing, and may hold the place that a corrected template needs.
     """
     context = ledger.context
+    never_started = proposal.member.instance.power_state is PowerState.CREATING
     is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
-    if (
-        is_overridden
-        or proposal.is_outdated
-        or not limits.is_meltdown(context.fleet, context.by_phase)
-    ):
+    if is_overridden or never_started or not limits.is_meltdown(context.fleet, context.by_phase):
         return None
     return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context))
 

@@ -36,8 +36,6 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Tag
 from controller.core.model.tags import HOLD
 from controller.core.protection.locks import read_only_lock
-from controller.core.rollout import advance
-from controller.core.rollout.members import is_outdated, wanted_version
 from controller.core.scaling import scaling
 from controller.spec.values import Action
 from providers.base import PowerOperation, PowerState, ProvisioningState
@@ -244,19 +242,7 @@ def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]
 def _proposal(context: PlanningContext, failed_member: Member) -> Proposal:
     kind = Kind.CLEAN_UP | Kind.INFERRED if _is_inferred(context, failed_member) else Kind.CLEAN_UP
     reason = reason_of(context, failed_member)
-    outdated = reason is Reason.FAILED_CREATE and _is_outdated(context, failed_member)
-    why = _why(context, failed_member, reason)
-    return Proposal(failed_member, kind, reason, why, is_outdated=outdated)
-
-
-def _is_outdated(context: PlanningContext, failed_member: Member) -> bool:
-    """Whether a VM lacks the template or size that a rollout is bringing to its pool."""
-    pool = context.pools[failed_member.name]
-    progress = advance.advance(context).get(pool.name)
-    if progress is None or progress.waits or progress.pause:
-        return False
-    wanted = wanted_version(context, pool, progress)
-    return wanted is not None and is_outdated(wanted, failed_member)
+    return Proposal(failed_member, kind, reason, _why(context, failed_member, reason))
 
 
 def _doubt(context: PlanningContext, failed_member: Member) -> Blocked | None:

@@ -73,7 +73,7 @@ def approval_token(fleet: Fleet) -> str:
 
 def meltdown_note(context: PlanningContext) -> str:
     """The note for a fleet with too many unhealthy VMs."""
-    return f"{unhealthy_words(context)}, so no VM is deleted automatically"
+    return f"{unhealthy_words(context)}, so no VM that may have run is deleted automatically"
 
 
 def unhealthy_words(context: PlanningContext) -> str:

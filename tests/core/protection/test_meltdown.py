@@ -62,7 +62,7 @@ def test_meltdown_is_reported() -> None:
     """The blocked deletion and the note have the same text."""
     members = members_by_health(7, 3)
     made = plan(a_fleet(len(members)), observed(members), Memory(), NOW)
-    words = "3 of 10 VMs are unhealthy, so no VM is deleted automatically"
+    words = "3 of 10 VMs are unhealthy, so no VM that may have run is deleted automatically"
     assert [(one.detail, one.instance) for one in made.blocked] == [(words, "web-000011")]
     assert made.notes[0] == words
 
@@ -77,7 +77,7 @@ def test_meltdown_guard_can_be_overridden(until: datetime, gone: int) -> None:
     end = (
         "; the meltdown guard is overridden in the spec"
         if gone
-        else ", so no VM is deleted automatically"
+        else ", so no VM that may have run is deleted automatically"
     )
     assert made.notes[0] == f"3 of 10 VMs are unhealthy{end}"
 

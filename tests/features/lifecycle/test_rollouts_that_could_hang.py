@@ -139,17 +139,17 @@ def test_second_try_succeeds_excluded_vm() -> None:
 
 
 def test_corrected_template_ends_a_meltdown() -> None:
-    """A creation that hangs in a meltdown is kept until the template is corrected, and then does not stop the rollout."""
+    """Creations that hang in a meltdown, before and after the template is corrected, do not stop the rollout."""
     web = RunningFleet(replicas=1, update=quick())
     web.missing = 4
     fails = TemplateOutcome.PROVISIONING_FAILS
     web.scenario(bad_templates=(BadTemplate(OLD, outcome=fails, since=web.region.clock.elapsed),))
     web.edit(replicas=4)
     web.run(25)
-    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, at=web.region.clock.elapsed),))
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 2, at=web.region.clock.elapsed),))
     web.edit(replicas=5)
-    web.run(35)
-    assert (web.stalled, web.names("delete")) == ("Meltdown", [])
+    web.run(5)
+    assert "of 5 VMs are unhealthy, so no VM" in web.said
     web.edit(NEW)
     web.converge()
     assert web.images == {NEW: 5}
