@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
 
 
 def applies(context: PlanningContext) -> bool:
@@ -68,16 +69,17 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
         if one.name in context.lost and one.name not in covered
     ]
     creates = [(n, one) for n, one in enumerate(draft.steps) if waiting and isinstance(one, Create)]
-    # A VM that replaces a failed one is a substitute only if there is no other.
-    for index, step in sorted(creates, key=lambda one: one[1].replaces is not None):
-        fitting = (
-            one
-            for one in waiting
-            if context.pools[one.name].name == step.pool
-            and (step.reason not in REPLACEMENTS or step.replaces == one.name)
-        )
-        if member := next(fitting, None):
-            waiting.remove(member)
+    pairs = [
+        (index, step, member)
+        for index, step in creates
+        for member in waiting
+        if context.pools[member.name].name == step.pool
+        if step.reason not in REPLACEMENTS or step.replaces == member.name
+    ]
+    named: set[str] = set()
+    for index, step, member in sorted(pairs, key=lambda pair: _mismatch(*pair[1:])):
+        if named.isdisjoint((step.instance, member.name)):
+            named.update((step.instance, member.name))
             why = f"zone {member.instance.zone} has failed; {step.why}"
             substitute = replace(
                 step,
@@ -88,6 +90,11 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
                 substitute_for=lost.original_of(context, member),
             )
             draft.replace_step(index, substitute)
+
+
+def _mismatch(step: Create, lost_member: Member) -> tuple[bool, bool]:
+    """Rank a new VM as a substitute: one that replaces a failed VM comes last, and one of another priority would shift the mix."""
+    return step.replaces is not None, step.priority is not lost_member.instance.priority
 
 
 def _times(context: PlanningContext) -> tuple[datetime, ...]:

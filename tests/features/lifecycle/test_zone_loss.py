@@ -144,6 +144,18 @@ def test_scaling_during_the_outage() -> None:
     assert (web.names("delete"), web.zones["2"], len(web.vms)) == ([], 2, 10)
 
 
+@pytest.mark.parametrize("base", [3, 6])
+def test_substitute_has_priority_of_its_original(base: int) -> None:
+    """If a fleet of Regular and Spot VMs grows during an outage, the VMs that stay afterwards have the mix of the spec."""
+    web = Web(spot={"baseRegular": 3})
+    web.lose_zone()
+    web.run(2)
+    web.edit(replicas=9, spot={"baseRegular": base})
+    web.until(lambda: len(web.serving) == 9, 10)
+    substitutes = {vm.tags.get(SUBSTITUTE_FOR): vm.priority for vm in web.vms.values()}
+    assert all(substitutes[name] is web.vms[name].priority for name in web.in_zone)
+
+
 def test_stopped_vm_is_kept() -> None:
     """On the way back, a VM that a person has deallocated is not taken for the surplus one."""
     web = Web()
