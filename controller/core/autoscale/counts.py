@@ -27,6 +27,7 @@ from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import serial_of
+from controller.core.protection.limits import is_large_deletion
 from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import WantedCount
 from providers.base import PowerState
@@ -291,7 +292,7 @@ def _in_force(
         return (
             None  # Only its spec sets the size of a voting group, also after an earlier override.
         )
-    stored = stored and _plausible(pool, stored, now)
+    stored = stored and _plausible(pool, stored, existing, now)
     found = (
         _autoscaled(pool.autoscale, stored, existing, now)
         if pool.autoscale
@@ -302,7 +303,7 @@ def _in_force(
     return found
 
 
-def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
+def _plausible(pool: Pool, stored: PoolCount, existing: int, now: datetime) -> PoolCount:
     """Return an entry without times that a wrong clock has written, and with the ``replicas`` that a command did not know."""
     state = stored.state
     window = pool.autoscale.stabilization if pool.autoscale else timedelta()
@@ -313,7 +314,8 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
     state = replace(
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
-    if stored.is_unconfirmed:
+    # The way back from an override needs no approval, so it ends at a large edit that its author did not know.
+    if stored.is_unconfirmed and not is_large_deletion(existing - pool.replicas, existing):
         state = replace(state, spec_replicas=pool.replicas)
     return replace(stored, state=state, is_unconfirmed=False)
 

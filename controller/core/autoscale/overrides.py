@@ -117,10 +117,14 @@ def with_override(
     total = counts.with_spare(fleet, pool, override.replicas)
     override = replace(override, replicas=total, earlier=entry.count)
     fixed = None if pool.autoscale else pool.replicas
+    if is_foreign:
+        # Only an entry that the daemon has confirmed tells its ``replicas``.
+        fixed = entry.state.spec_replicas
     entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
     wanted = max(override.replicas, entry.count if override.is_minimum else 0)
     entry = entry.changed_to(wanted, context.now)
-    stored[key] = replace(entry, highest=max(entry.highest, existing), is_unconfirmed=is_foreign)
+    highest, is_unconfirmed = max(entry.highest, existing), is_foreign and fixed is None
+    stored[key] = replace(entry, highest=highest, is_unconfirmed=is_unconfirmed)
     return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from controller.core.model import tags
+from controller.core.model import manager, tags
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import SIZES, quick, template
@@ -142,3 +142,33 @@ def test_adopted_vms_raise_no_count(added: int) -> None:
     web.run(30)
     assert (web.sent("delete"), web.recorded(), web.decision.cause) == ([], 3, "Override")
     assert f"set minReplicas to {3 + added} to keep all" in web.said
+
+
+def with_daemon_of_other_spec(web: ScalingFleet) -> None:
+    now = web.region.clock.now
+    record = manager.ManagerRecord("daemon", "host", "0" * 8, "", now, now + manager.VALID_FOR)
+    web.write_tags(web.tags | {tags.MANAGER: manager.format_record(record)})
+
+
+@pytest.mark.parametrize(("edited", "left"), [(1, 16), (14, 14)])
+def test_unknown_edit_keeps_its_approval(edited: int, left: int) -> None:
+    """An override that is set without knowing a large edit of replicas does not carry that edit out when it ends."""
+    web = ScalingFleet(replicas=16)
+    with_daemon_of_other_spec(web)
+    web.scale(18, minutes=10)
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
+    web.edit(replicas=edited)
+    web.run(120)
+    assert (len(web.vms), len(web.names("create"))) == (left, 2 * (edited == left))
+
+
+def test_second_override_from_other_spec_applies() -> None:
+    """The VMs that a first override has added are not taken for a large edit when another spec sets a second one."""
+    web = ScalingFleet(replicas=2)
+    web.scale(14)
+    web.reach(14)
+    with_daemon_of_other_spec(web)
+    web.scale(15)
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
+    web.reach(15, 10)
+    assert web.names("delete") == []
