@@ -269,7 +269,16 @@ class DisruptionChecker(InvariantChecker):
         is_linux = "linuxConfiguration" in str(vm.document.get("osProfile"))
         needed = traits.health + (traits.extension and is_linux)
         is_left_alone = vm.name.lower() in self.without_extensions or not self._has_template(vm)
+        if installed < needed:
+            needed = min(needed, max(self._extension_counts(vm), default=needed))
         return vm.life.phase is Phase.RUNNING and (is_left_alone or installed >= needed)
+
+    def _extension_counts(self, vm: InstanceRecord) -> Iterator[int]:
+        """Count the extensions in each spec with the template of a VM. A truncated file can be a valid spec without them."""
+        for spec in self.world.specs_of(vm.ref):
+            for pool in spec.pools:
+                if pool.template.fingerprint == vm.tags.get(tags.TEMPLATE):
+                    yield len(pool.template.document.get("extensions", ()))
 
     def remember_spread(self, fleet: Fleet) -> None:
         """Remember a fleet before the faults."""
