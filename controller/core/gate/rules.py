@@ -139,7 +139,8 @@ def _meltdown(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     A creation that has never started loses nothing, and may hold the place that a corrected template needs.
     """
     context = ledger.context
-    never_started = proposal.member.instance.power_state is PowerState.CREATING
+    is_creating = proposal.member.instance.power_state is PowerState.CREATING
+    never_started = is_creating and proposal.reason is Reason.FAILED_CREATE
     is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
     if is_overridden or never_started or not limits.is_meltdown(context.fleet, context.by_phase):
         return None
