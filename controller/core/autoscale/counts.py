@@ -27,7 +27,6 @@ from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import serial_of
-from controller.core.protection.limits import is_large_deletion
 from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import WantedCount
 from providers.base import PowerState
@@ -67,7 +66,11 @@ def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | 
         # Those of the fullest zone are spare, if any are in another one.
         fullest = -(-entry.count // max(1, len(set(fleet.placement.zones))))
         spare = fullest if pool.spare and fullest < entry.count else 0
-        return WantedCount(pool.replicas - pool.spare, entry.highest, entry.count - spare, spare)
+        left = entry.highest
+        if entry.is_unconfirmed and override:
+            # The way back from an override needs no approval, but an edit that its author did not know may.
+            left -= max(0, (override.earlier or 0) - pool.replicas)
+        return WantedCount(pool.replicas - pool.spare, left, entry.count - spare, spare)
     count = min(entry.count, rules.max_replicas)
     left = min(max(entry.highest, count + rules.warm_members), rules.max_replicas)
     if edit := entry.open_edit:
@@ -292,7 +295,7 @@ def _in_force(
         return (
             None  # Only its spec sets the size of a voting group, also after an earlier override.
         )
-    stored = stored and _plausible(pool, stored, existing, now)
+    stored = stored and _plausible(pool, stored, now)
     found = (
         _autoscaled(pool.autoscale, stored, existing, now)
         if pool.autoscale
@@ -303,7 +306,7 @@ def _in_force(
     return found
 
 
-def _plausible(pool: Pool, stored: PoolCount, existing: int, now: datetime) -> PoolCount:
+def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
     """Return an entry without times that a wrong clock has written, and with the ``replicas`` that a command did not know."""
     state = stored.state
     window = pool.autoscale.stabilization if pool.autoscale else timedelta()
@@ -314,10 +317,9 @@ def _plausible(pool: Pool, stored: PoolCount, existing: int, now: datetime) -> P
     state = replace(
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
-    # The way back from an override needs no approval, so it ends at a large edit that its author did not know.
-    if stored.is_unconfirmed and not is_large_deletion(existing - pool.replicas, existing):
+    if stored.is_unconfirmed:
         state = replace(state, spec_replicas=pool.replicas)
-    return replace(stored, state=state, is_unconfirmed=False)
+    return replace(stored, state=state, is_unconfirmed=stored.is_unconfirmed and not pool.autoscale)
 
 
 def _autoscaled(
@@ -340,6 +342,8 @@ def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -
     found = _with_override(stored, None, existing, now)
     override = found.state.override
     if override is None:
+        if found.is_unconfirmed:
+            return None
         # Only the way back is slow. Nobody wants the VMs any more that the override has not got.
         found = found.changed_to(max(min(found.count, existing), pool.replicas), now)
     elif override.is_minimum:

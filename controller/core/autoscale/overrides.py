@@ -65,10 +65,7 @@ def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | N
 def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> str | None:
     """Return why the deletions of an override would need an approval if a spec asked for them."""
     existing = counts.count_members(context.fleet, context.observed)
-    # The old VMs of a migration have no pool. Those that the other pools do not need count for this one.
-    others = (other for other in context.fleet.pools if other.name != pool.name)
-    lacking = Counter({other.name: other.wanted.total for other in others}) - existing
-    existing[pool.name] += max(0, old_vms(context) - lacking.total())
+    existing[pool.name] += _old_vms_of(context, pool)
     # These count for no approval until they have their tags back.
     untagged = len(context.members_of(pool, context.unclaimed))
     existing[pool.name] += untagged
@@ -89,6 +86,14 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
         f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "
         "for an edit that waits for approval"
     )
+
+
+def _old_vms_of(context: PlanningContext, pool: Pool) -> int:
+    """The old VMs of a migration have no pool. Those that the other pools do not need count for this one."""
+    others = (other for other in context.fleet.pools if other.name != pool.name)
+    wanted = Counter({other.name: other.wanted.total for other in others})
+    lacking = wanted - counts.count_members(context.fleet, context.observed)
+    return max(0, old_vms(context) - lacking.total())
 
 
 def override_of(context: PlanningContext, pool: Pool) -> Override | None:
@@ -112,7 +117,8 @@ def with_override(
             )
         return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
-    entry = entry or PoolCount(State(existing if is_foreign else pool.wanted.total), existing)
+    before = existing + _old_vms_of(context, pool) if is_foreign else pool.wanted.total
+    entry = entry or PoolCount(State(before), existing)
     entry = counts.without_override(entry, pool.autoscale, existing, context.now)
     total = counts.with_spare(fleet, pool, override.replicas)
     override = replace(override, replicas=total, earlier=entry.count)

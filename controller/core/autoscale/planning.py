@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts, edits
@@ -24,9 +25,9 @@ def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], 
     if not (plan.awaits_approval or is_scale_in_unapproved(context) or fleet.is_frozen):
         # Until now, reverting an edit has restored the count.
         found = {
-            pool.name: edits.accepted(entry, is_approved=plan.approval is not None).changed_to(
-                pool.wanted.total, context.now
-            )
+            pool.name: edits.accepted(
+                replace(entry, is_unconfirmed=False), is_approved=plan.approval is not None
+            ).changed_to(pool.wanted.total, context.now)
             for pool in fleet.pools
             if (entry := found.get(pool.name))
         }

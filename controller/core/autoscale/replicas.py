@@ -82,7 +82,7 @@ class PoolCount:
         highest: The highest earlier count whose VMs may still exist. Deleting these needs no approval.
         startups: How long the latest new VMs took until they served, the oldest first.
         has_warm_pool: Whether the scale set should have the tag ``evenkeel-warm``.
-        is_unconfirmed: A command wrote it from another spec than the daemon has, so ``state.spec_replicas`` is unknown.
+        is_unconfirmed: A command wrote it from another spec than the daemon has, whose ``replicas`` may still need an approval.
         basis: The rules of ``autoscale`` that the count follows; None if they are unknown.
         edit: What the latest edit of these rules leaves, while the count is higher.
     """

@@ -144,22 +144,34 @@ def test_adopted_vms_raise_no_count(added: int) -> None:
     assert f"set minReplicas to {3 + added} to keep all" in web.said
 
 
-def with_daemon_of_other_spec(web: ScalingFleet) -> None:
+def scale_with_other_spec(web: ScalingFleet, replicas: int) -> None:
+    """Set an override of ten minutes while a daemon has recorded another spec."""
     now = web.region.clock.now
     record = manager.ManagerRecord("daemon", "host", "0" * 8, "", now, now + manager.VALID_FOR)
     web.write_tags(web.tags | {tags.MANAGER: manager.format_record(record)})
-
-
-@pytest.mark.parametrize(("edited", "left"), [(1, 16), (14, 14)])
-def test_unknown_edit_keeps_its_approval(edited: int, left: int) -> None:
-    """An override that is set without knowing a large edit of replicas does not carry that edit out when it ends."""
-    web = ScalingFleet(replicas=16)
-    with_daemon_of_other_spec(web)
-    web.scale(18, minutes=10)
+    web.scale(replicas, minutes=10)
     web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
+
+
+@pytest.mark.parametrize(("edited", "left"), [(1, 30), (14, 14)])
+def test_unknown_edit_keeps_its_approval(edited: int, left: int) -> None:
+    """An override that is set without knowing an edit of replicas applies, but its end carries out only a small edit."""
+    web = ScalingFleet(replicas=16)
+    scale_with_other_spec(web, 30)
     web.edit(replicas=edited)
-    web.run(120)
-    assert (len(web.vms), len(web.names("create"))) == (left, 2 * (edited == left))
+    web.run(8)
+    assert len(web.vms) == 30
+    web.run(150)
+    assert len(web.vms) == left
+
+
+def test_unknown_edit_counts_all_pools() -> None:
+    """An edit that is large only for two pools together waits, although one of them has an override from another spec."""
+    web = with_pools(pool("a", replicas=8), pool("b", replicas=8))
+    scale_with_other_spec(web, 8)
+    web.edit(pools=[pool("a", replicas=1), pool("b", replicas=1)])
+    web.run(60)
+    assert web.names("delete") == []
 
 
 def test_second_override_from_other_spec_applies() -> None:
@@ -167,8 +179,6 @@ def test_second_override_from_other_spec_applies() -> None:
     web = ScalingFleet(replicas=2)
     web.scale(14)
     web.reach(14)
-    with_daemon_of_other_spec(web)
-    web.scale(15)
-    web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
+    scale_with_other_spec(web, 15)
     web.reach(15, 10)
-    assert web.names("delete") == []
+    web.reach(2)
