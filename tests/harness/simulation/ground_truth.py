@@ -38,7 +38,8 @@ class GroundTruth:
 
     ``deleted_by`` is the process that deleted each VM, ``deleted_after_crash`` are VMs whose deletion arrived after
     its process was killed, ``reported_deletions`` the daemon that got Azure's answer and reported it, and
-    ``deleted_were_created`` when each of these VMs was created. ``creations_sent`` are the recent creations with the desired replicas at their time,
+    ``deleted_were_created`` when each of these VMs was created. ``deleted_without_host`` are VMs of the emulator that
+    had none yet when they were deleted. ``creations_sent`` are the recent creations with the desired replicas at their time,
     ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
@@ -64,6 +65,7 @@ class GroundTruth:
         self.deleted_after_crash: set[str] = set()
         self.reported_deletions: dict[str, Process] = {}
         self.deleted_were_created: dict[str, float] = {}
+        self.deleted_without_host: set[str] = set()
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, Change, dict[str, int]]]] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}

@@ -234,6 +234,9 @@ class InvariantChecker(GroundTruth):
             # In a new scale set it can hit a VM that has the same name, which is then requested again.
             meant = {one.name.lower() for one in before if one.created_at <= change.fenced_at}
             self.deleted_by |= dict.fromkeys(deleted & meant, process.name)
+            if self.world.options.arm:
+                placed = {vm.name.lower() for vm in before if vm.life.phase is not Phase.CREATING}
+                self.deleted_without_host = (self.deleted_without_host | deleted) - placed
             if process.dead:
                 self.deleted_after_crash |= deleted
         if change.verb == "deleteGroup":

@@ -10,6 +10,7 @@ from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
 from providers.companions import Protection
 from providers.simulated import backup
+from providers.simulated.world.resources import is_disk
 from tests.harness.simulation.moments import pool_of
 from tests.harness.simulation.spec_text import VAULT
 
@@ -97,6 +98,9 @@ def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
             continue
         # A VM that is evicted before it was ever listed is created again under its name.
         if one.since < truth.deleted_were_created[vm]:
+            continue
+        # Azure shows the ids of disks only once a VM has a host. Without them they are only reported: decision 0024.
+        if vm in truth.deleted_without_host and is_disk(one.id):
             continue
         fleets = service.store.view().fleets
         if any(state.has_lease and vm.startswith(f"{state.label}-") for state in fleets):
