@@ -321,9 +321,11 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
         current.changes.append(change)
         current.after[pool.name] = change.after
     for change in tuple(current.changes):
-        is_kept = any(found.reason is Prevented.PROMISE for found in change.blocked)
+        # Of all VMs that are kept, ``blocked`` names only as many as are too many.
+        kept = change.chosen.kept.values() if change.chosen else ()
+        is_kept = any(blocker.reason is Prevented.PROMISE for blocker in kept)
         is_awaited = kept_promises.awaits_move(current.context, current.active, change.pool)
-        if (is_awaited or (is_kept and change.chosen)) and not change.deleted:
+        if (is_awaited or is_kept) and not change.deleted:
             _move_first(current, change.pool)
     if _keeps_removed_voters(current.context):
         _move_first(current, current.changes[0].pool)

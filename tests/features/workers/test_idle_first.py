@@ -248,3 +248,21 @@ def test_busy_substitute_is_closed() -> None:
     web.jobs = {}
     web.converge()
     assert web.names("delete") == [vm(4)]
+
+
+class WithSpareZone(WorkerFleet):
+    """Three workers with `spare: Zone`."""
+
+    def ceiling(self) -> int:
+        """How many VMs may run: twice the replicas in two zones, and one that is moved."""
+        return 7
+
+
+def test_busy_vm_holds_up_no_move() -> None:
+    """A scale-in that must first add a VM in an empty zone does so although one of the workers stays busy."""
+    web = WithSpareZone(replicas=3, spare="Zone", placement={"zones": ["1", "2"]})
+    web.jobs = {vm(1): 1}
+    web.edit(placement={"zones": ["1", "2", "3"]})
+    web.converge(60)
+    assert sorted(web.zones.values()) == [1, 2, 2]
+    assert vm(1) in web.vms
