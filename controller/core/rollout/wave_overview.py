@@ -247,7 +247,7 @@ def _fleet_state(
         pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
     )
     why = why or _WAITING * is_unrecorded
-    if why in {_ROLLING, _WAITING}:
+    if why in {_ROLLING, _WAITING, _UNTRIED}:
         why = halt or why
     # The edit that the others have got may be in the spec that is not accepted.
     why = why or _FROZEN * fleet.is_frozen
@@ -265,14 +265,15 @@ def _halt(
 def _asleep(
     fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress], now: datetime
 ) -> str:
-    """Say that the pools with a rollout keep their disks and have the count 0. That may last, so it is not called rolling out."""
+    """Say that the pools with a template to try keep their disks and have the count 0. That may last, so it is not called rolling out."""
     if not fleet.scale_in.deallocates or is_edited(fleet, progress):
         return ""
     counts = parse_counts(tag_values.joined(tags, REPLICAS))
     rolling = [
         (pool, counts.get(key_of_pool(pool.name)))
         for pool in fleet.pools
-        if (its := progress.get(key_of_pool(pool.name))) and its.state is State.ROLLING
+        if (its := progress.get(key_of_pool(pool.name)))
+        if its.state is State.ROLLING or its.is_untried
     ]
     waking = [_wakes(pool, entry, now) for pool, entry in rolling if entry and not entry.count]
     if not rolling or len(waking) < len(rolling):

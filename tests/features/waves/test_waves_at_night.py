@@ -122,6 +122,24 @@ def test_fleet_without_load(obstacle: str) -> None:
     assert _stalled(world) == {}
 
 
+def test_untried_template_without_load() -> None:
+    """A fleet is stalled while it waits for one that got its template together with `update`, and whose VMs no schedule starts."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    del world.specs["dev"]["replicas"]
+    update = world.specs["dev"].pop("update")
+    world.services = [replace(one, samples=_NoMetrics()) for one in world.services]
+    one_vm = {"minReplicas": 1, "maxReplicas": 1, "stabilizationMinutes": 1}
+    world.edit("dev", autoscale=one_vm, scaleIn={"how": "Deallocate"})
+    world.run(2)
+    world.edit(*ENVS, template=template(NEW), update=update)
+    world.run(4)
+    assert "no VM has served with its template" in world.waits("prod")
+    world.edit("dev", autoscale=one_vm | {"minReplicas": 0, "schedules": [PAST]})
+    world.run(12)
+    assert _stalled(world) == {"prod": "Wave"}
+    assert world.waits("prod").endswith("and no schedule starts one: dev)")
+
+
 class _Listing:
     """Lists the scale sets of some fleets, or fails with None, and records which are read by name."""
 

@@ -145,7 +145,8 @@ class Situation:
         return [
             pool
             for pool in idle
-            if (found := self.now.rollout(pool)) and found.state is State.ROLLING
+            if (found := self.now.rollout(pool))
+            if found.state is State.ROLLING or found.is_untried
         ]
 
     @property
