@@ -66,10 +66,9 @@ def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | 
         # Those of the fullest zone are spare, if any are in another one.
         fullest = -(-entry.count // max(1, len(set(fleet.placement.zones))))
         spare = fullest if pool.spare and fullest < entry.count else 0
-        left = entry.highest
-        if entry.is_unconfirmed and override:
-            # The way back from an override needs no approval, but an edit that its author did not know may.
-            left -= max(0, (override.earlier or 0) - pool.replicas)
+        # The way back from an override needs no approval, unless it carries out an edit that its author did not know.
+        before = (override.earlier or 0) if override and entry.is_unconfirmed else 0
+        left = pool.replicas if before > pool.replicas else entry.highest
         return WantedCount(pool.replicas - pool.spare, left, entry.count - spare, spare)
     count = min(entry.count, rules.max_replicas)
     left = min(max(entry.highest, count + rules.warm_members), rules.max_replicas)

@@ -119,9 +119,10 @@ def with_override(
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
     before = existing + _old_vms_of(context, pool) if is_foreign else pool.wanted.total
     entry = entry or PoolCount(State(before), existing)
+    first = entry.state.override if entry.is_unconfirmed else None
     entry = counts.without_override(entry, pool.autoscale, existing, context.now)
     total = counts.with_spare(fleet, pool, override.replicas)
-    override = replace(override, replicas=total, earlier=entry.count)
+    override = replace(override, replicas=total, earlier=first.earlier if first else entry.count)
     fixed = None if pool.autoscale else pool.replicas
     if is_foreign:
         # Only an entry that the daemon has confirmed tells its ``replicas``.

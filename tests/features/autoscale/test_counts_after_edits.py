@@ -153,16 +153,39 @@ def scale_with_other_spec(web: ScalingFleet, replicas: int) -> None:
     web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
 
 
-@pytest.mark.parametrize(("edited", "left"), [(1, 30), (14, 14)])
-def test_unknown_edit_keeps_its_approval(edited: int, left: int) -> None:
-    """An override that is set without knowing an edit of replicas applies, but its end carries out only a small edit."""
+@pytest.mark.parametrize(("asked", "edited", "left"), [(30, 1, 30), (20, 14, 14), (30, 16, 16)])
+def test_unknown_edit_keeps_its_approval(asked: int, edited: int, left: int) -> None:
+    """An override that is set without knowing an edit of replicas applies, but its end carries out no large edit."""
     web = ScalingFleet(replicas=16)
-    scale_with_other_spec(web, 30)
+    scale_with_other_spec(web, asked)
     web.edit(replicas=edited)
     web.run(8)
-    assert len(web.vms) == 30
+    assert len(web.vms) == asked
     web.run(150)
     assert len(web.vms) == left
+
+
+def test_large_override_hides_no_edit() -> None:
+    """The many VMs that an override from another spec has added do not make the removal of all earlier ones look small."""
+    web = ScalingFleet(replicas=12)
+    scale_with_other_spec(web, 42)
+    web.edit(replicas=1)
+    web.run(4)
+    web.edit(replicas=0)
+    web.run(30)
+    assert (web.names("delete"), web.plan.awaits_approval) == ([], True)
+
+
+def test_reverted_edit_needs_no_approval() -> None:
+    """An override that was extended while an unknown edit waited needs no approval once the edit is reverted."""
+    web = ScalingFleet(replicas=16)
+    scale_with_other_spec(web, 30)
+    web.edit(replicas=1)
+    web.run(5)
+    scale_with_other_spec(web, 30)
+    web.edit(replicas=16)
+    web.run(3)
+    assert web.plan.approval is None
 
 
 def test_unknown_edit_counts_all_pools() -> None:
