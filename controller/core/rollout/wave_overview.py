@@ -247,8 +247,11 @@ def _fleet_state(
         pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
     )
     why = why or _WAITING * is_unrecorded
-    if why in {_ROLLING, _WAITING, _UNTRIED}:
+    if why in {_ROLLING, _WAITING}:
         why = halt or why
+    elif why == _UNTRIED:
+        untried = {key for key, entry in progress.items() if entry.is_untried}
+        why = _UNUSED if _asleep(fleet, tags, untried, now) == _UNUSED else why
     # The edit that the others have got may be in the spec that is not accepted.
     why = why or _FROZEN * fleet.is_frozen
     return FleetRolloutState(fleet, wave, why, tags, record, progress, halt)
@@ -259,24 +262,22 @@ def _halt(
 ) -> str:
     if fleet.suspended:
         return _SUSPENDED
-    return _FROZEN if fleet.is_frozen else _asleep(fleet, tags, progress, now)
+    if fleet.is_frozen:
+        return _FROZEN
+    rolling = {key for key, entry in progress.items() if entry.state is State.ROLLING}
+    return "" if is_edited(fleet, progress) else _asleep(fleet, tags, rolling, now)
 
 
-def _asleep(
-    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress], now: datetime
-) -> str:
-    """Say that the pools with a template to try keep their disks and have the count 0. That may last, so it is not called rolling out."""
-    if not fleet.scale_in.deallocates or is_edited(fleet, progress):
+def _asleep(fleet: Fleet, tags: Mapping[str, str], keys: set[str], now: datetime) -> str:
+    """Say that the pools with these keys keep their disks and have the count 0. That may last, so it is not called rolling out."""
+    if not fleet.scale_in.deallocates:
         return ""
     counts = parse_counts(tag_values.joined(tags, REPLICAS))
-    rolling = [
-        (pool, counts.get(key_of_pool(pool.name)))
-        for pool in fleet.pools
-        if (its := progress.get(key_of_pool(pool.name)))
-        if its.state is State.ROLLING or its.is_untried
+    pools = [
+        (pool, counts.get(key)) for pool in fleet.pools if (key := key_of_pool(pool.name)) in keys
     ]
-    waking = [_wakes(pool, entry, now) for pool, entry in rolling if entry and not entry.count]
-    if not rolling or len(waking) < len(rolling):
+    waking = [_wakes(pool, entry, now) for pool, entry in pools if entry and not entry.count]
+    if not pools or len(waking) < len(pools):
         return ""
     # A fleet that keeps no VM is not waited for once it has had its turn.
     return _DEALLOCATED if any(waking) or not tags.get(WARM) else _UNUSED

@@ -140,6 +140,27 @@ def test_untried_template_without_load() -> None:
     assert world.waits("prod").endswith("and no schedule starts one: dev)")
 
 
+def test_untried_pool_hides_no_stall() -> None:
+    """A rollout that no schedule starts stalls the next wave, although another pool runs and has an untried template."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    dev = world.specs["dev"]
+    update, common = dev.pop("update"), {name: dev.pop(name) for name in ("sizes", "template")}
+    del dev["replicas"]
+    world.services = [replace(one, samples=_NoMetrics()) for one in world.services]
+    one_vm = {"minReplicas": 1, "maxReplicas": 1, "stabilizationMinutes": 1}
+    first, second = (common | {"name": name, "autoscale": one_vm} for name in "ab")
+    world.edit("dev", pools=[first, second], scaleIn={"how": "Deallocate"})
+    world.run(6)
+    first |= {"autoscale": one_vm | {"minReplicas": 0, "schedules": [PAST]}}
+    second |= {"template": template(NEW)}
+    world.edit("dev", pools=[first, second], update=update)
+    world.run(12)
+    world.edit("dev", pools=[first | {"template": template(NEW)}, second])
+    world.edit("prod", template=template(NEW))
+    world.run(12)
+    assert _stalled(world) == {"prod": "Wave"}
+
+
 class _Listing:
     """Lists the scale sets of some fleets, or fails with None, and records which are read by name."""
 
