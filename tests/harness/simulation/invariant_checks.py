@@ -220,6 +220,7 @@ class InvariantChecker(GroundTruth):
             by_name.no_surplus_members(self, change)
             by_name.no_reused_names(self, change)
             self.created.add(change.names[0].lower())
+            self.deleted_without_host.discard(change.names[0].lower())
             if len(before) + 1 >= LARGE_FLEET:
                 self.world.record.sometimes[f"runs with {LARGE_FLEET} or more VMs in a fleet"] = 1
         if change.verb == "operate":
@@ -235,8 +236,8 @@ class InvariantChecker(GroundTruth):
             meant = {one.name.lower() for one in before if one.created_at <= change.fenced_at}
             self.deleted_by |= dict.fromkeys(deleted & meant, process.name)
             if self.world.options.arm:
-                placed = {vm.name.lower() for vm in before if vm.life.phase is not Phase.CREATING}
-                self.deleted_without_host = (self.deleted_without_host | deleted) - placed
+                creating = {vm.name.lower() for vm in before if vm.life.phase is Phase.CREATING}
+                self.deleted_without_host |= deleted & creating
             if process.dead:
                 self.deleted_after_crash |= deleted
         if change.verb == "deleteGroup":
