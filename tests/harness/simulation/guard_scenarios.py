@@ -185,7 +185,18 @@ async def creations_hang_for_half_an_hour(world: World) -> None:
 
 async def _creations_hang_among_unhealthy(world: World) -> None:
     await creations_hang_for_half_an_hour(world)
-    world.views.append(_unhealthy)
+    world.views += [_unhealthy, creations_without_power_state]
+
+
+def creations_without_power_state(found: Any) -> Any:
+    """Show no power state for VMs that have not started, so that they may have run."""
+    if not isinstance(found, ScaleSetSnapshot):
+        return found
+    instances = (
+        replace(vm, power_state=PowerState.UNKNOWN) if vm.power_state is PowerState.CREATING else vm
+        for vm in found.instances
+    )
+    return replace(found, instances=tuple(instances))
 
 
 def _unhealthy(found: Any) -> Any:

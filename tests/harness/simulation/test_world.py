@@ -21,6 +21,7 @@ from tests.harness.simulation.bugs.scripts import SETTLE_SECONDS, quiet_options,
 from tests.harness.simulation.drawing import draw
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.event_loop import run as run_world
+from tests.harness.simulation.guard_scenarios import creations_without_power_state
 from tests.harness.simulation.kept_seeds import KeptSeed, keep, kept_seeds
 from tests.harness.simulation.machine import NEVER
 from tests.harness.simulation.options import Event, Fault
@@ -194,7 +195,7 @@ def test_paused_process_continues() -> None:
 
 
 def test_meltdown_ends_after_repair() -> None:
-    """A hanging creation is not replaced while too many VMs are unhealthy, until these are repaired."""
+    """A hanging creation without a power state is not replaced while too many VMs are unhealthy, until these are repaired."""
 
     def failing(world: World, outcome: CreationOutcome, times: int) -> None:
         world.actors.change_scenario(creations=(CreationFault(outcome, times, at=world.now),))
@@ -206,6 +207,7 @@ def test_meltdown_ends_after_repair() -> None:
         set_replicas(world, web=7)
         await pass_time(SETTLE_SECONDS)
         failing(world, CreationOutcome.STUCK, 1)
+        world.views.append(creations_without_power_state)
         set_replicas(world, web=8)
 
     result = simulate(0, quiet_options(2000.0), script)
