@@ -218,3 +218,17 @@ def test_percentage_with_small_pools() -> None:
     web.edit(**pools(NEW, a=2, b=2))
     web.converge()
     assert (web.images, fleet_budget(web.fleet).missing) == ({NEW: 4}, 1)
+
+
+@pytest.mark.parametrize(("first", "second"), [(1, 2), (4, 3)])
+def test_empty_slot_stalls_no_other(first: int, second: int) -> None:
+    """While one slot gets its next VM, the replacement of another is not reported as one that would weaken the spread."""
+    spec = pools(a=2, b=2)
+    for pool in spec["pools"]:
+        pool["template"] = with_disks()
+    web = SlotFleet(**spec)
+    web.ask(vm(first))
+    web.until(lambda: web.sent("delete"))
+    web.ask(vm(second))
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None
