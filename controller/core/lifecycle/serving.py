@@ -23,7 +23,7 @@ def with_serving(context: PlanningContext) -> PlanningContext:
         context = replace(context, unreached=unreached)
     found = availability.of_members(context)
     health = dict.fromkeys(found, Answer.YES)
-    health |= {name: _answer(judged) for name, judged in found.items() if judged is not AVAILABLE}
+    health |= {name: answer(judged) for name, judged in found.items() if judged is not AVAILABLE}
     # Voters and VMs with data matter without traffic too.
     without_traffic = () if context.fleet.quorum or context.fleet.identity else unreached
     out = disruption_records.out_of_service(context.observed) - _counted_by_scale_in(context)
@@ -35,8 +35,10 @@ def with_serving(context: PlanningContext) -> PlanningContext:
     return replace(context, availability=found, health=health, serving=serving)
 
 
-def _answer(found: Availability) -> Answer:
-    """Whether a VM that is not available may serve all the same."""
+def answer(found: Availability) -> Answer:
+    """Whether a VM serves. One that is not available may do so all the same."""
+    if found.is_available:
+        return Answer.YES
     return Answer.NO if found.is_unavailable or found.phase is Phase.CREATING else Answer.UNKNOWN
 
 

@@ -5,15 +5,17 @@ Only deallocated VMs are deleted here. Any other that is not wanted becomes a me
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
+from controller.core.gate.counts import count_serving
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.lifecycle import extensions
+from controller.core.lifecycle import extensions, serving
 from controller.core.lifecycle.availability import availability_of, first_boot_ends
-from controller.core.model.availability import LEAVING, Answer, Phase, classify
+from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import suspension
 from controller.core.warm_pool import fitness, starting
@@ -124,7 +126,7 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
         or fitness.must_keep_running(context, member)
     ):
         warm_draft.release(member)
-    elif pool and not entry.was_drained and _lacks_serving_vms(warm_draft, pool):
+    elif pool and not entry.was_drained and _is_needed(warm_draft, pool, member):
         _let_serve(warm_draft, member)
     elif context.observed.locks is not None:
         warm_draft.deallocate(
@@ -135,11 +137,19 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
         )
 
 
-def _lacks_serving_vms(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
-    """Whether fewer VMs than wanted may serve, in a pool or in the fleet: the floor of a scale-in."""
+def _is_needed(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool:
+    """Whether the floor of a scale-in would keep a VM, if it was a member."""
     context = warm_draft.context
-    serving = [vm for vm in warm_draft.draft.remaining if context.serving[vm.name] is not Answer.NO]
-    return len(context.members_of(pool, serving)) < pool.count or len(serving) < context.fleet.count
+    found = availability_of(context, pool, member)
+    as_member = replace(
+        context,
+        pools={**context.pools, member.name: pool},
+        availability={**context.availability, member.name: found},
+        serving={**context.serving, member.name: serving.answer(found)},
+    )
+    counts = count_serving(as_member, (*warm_draft.draft.remaining, member))
+    wanted = {pool.name: pool.count, None: context.fleet.count}
+    return counts.shortage(member, lambda where, _: wanted[where]) is not None
 
 
 def _let_serve(warm_draft: WarmPoolDraft, member: Member) -> None:
@@ -170,7 +180,7 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
-    elif context.fleet.drain is not None and _lacks_serving_vms(warm_draft, pool):
+    elif context.fleet.drain is not None and _is_needed(warm_draft, pool, member):
         # The scale-in would delete the member that is down instead of draining this VM.
         _let_serve(warm_draft, member)
     elif context.fleet.drain is not None:

@@ -8,6 +8,7 @@ import pytest
 
 from controller.core.protection import large_removal
 from controller.spec.values import Action
+from providers.base import PowerOperation
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -150,3 +151,20 @@ def test_drain_is_undone_in_the_morning() -> None:
     web.edit(autoscale=rules())
     web.converge()
     assert web.serving == ALL
+
+
+def test_starting_vm_is_no_substitute() -> None:
+    """A deallocation that has failed is not repeated while the only other VM is starting."""
+    web = ScalingFleet(**scaled_pools(a=2), scaleIn=KEEP)
+    web.run(20)
+    web.edit(**scaled_pools(a=1))
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.OUTCOME_UNKNOWN, times=99),))
+    web.until(lambda: web.plan.operations, 5)
+    (other,) = web.vms.keys() - {web.plan.operations[0].instance}
+    web.scenario(failures=())
+    web.by_hand(other, PowerOperation.POWER_OFF)
+    web.skip(2)
+    web.by_hand(other, PowerOperation.START)
+    web.one_pass()
+    web.converge()
+    assert [request.serving for request in web.sent("deallocate")] == [1]
