@@ -27,7 +27,7 @@ from providers.azure_errors import AllocationFailure, allocation_failure
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from controller.core.context.planning_context import Decisions, PlanningContext
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
     from controller.core.model.observed import Member, UnavailableOffering
     from controller.spec.values import Pool
@@ -91,13 +91,17 @@ def _refusal(
     marked = context.decisions.replacing
     replacing = {name: marked.get(name, reason) for name in (member.name, *leaving)}
     decisions = promised_places.with_replacing(context, context.decisions, replacing)
-    trial = Trial(_after_removal(context, member, gone, decisions), staying)
+    home = _home(context, member, reason)
+    if home and context.fleet.identity:
+        # A slot returns to its place whichever other slots are empty.
+        decisions = replace(decisions, awaited=None)
+    trial = Trial(replace(_after_removal(context, member, gone), decisions=decisions), staying)
     target = _target(context, pool, reason)
     # Missing VMs have the first claim on what the removal frees.
     for other in context.fleet.pools:
         version = target if other is pool else _target(context, other)
         trial.create(other, version, lacking[other.name])
-    return next(iter(trial.create(pool, target, 1, _home(context, member, reason))), None)
+    return next(iter(trial.create(pool, target, 1, home)), None)
 
 
 def _home(context: PlanningContext, member: Member, reason: Reason) -> str | None:
@@ -133,7 +137,7 @@ _sources = once_per_context(lambda context: sources.find_sources(context, ()))
 
 
 def _after_removal(
-    context: PlanningContext, member: Member, gone: Sequence[Member], decisions: Decisions
+    context: PlanningContext, member: Member, gone: Sequence[Member]
 ) -> PlanningContext:
     """Return the context with the room that these VMs free, and that of the VMs which give way."""
     after = early_deletion.without(
@@ -147,16 +151,15 @@ def _after_removal(
     )
     fleet = context.fleet
     if fleet.identity:
-        # A slot returns to its place whatever the spread and the caps say, and whichever other slots are empty.
+        # A slot returns to its place whatever the spread and the caps say.
         anywhere = replace(
             fleet.placement,
             when_unsatisfiable=WhenUnsatisfiable.RELAX,
             max_per_domain=None,
             max_percent_per_domain=None,
         )
-        fleet, decisions = replace(fleet, placement=anywhere), replace(decisions, awaited=None)
-    memory = replace(context.memory, half_open=half_open)
-    return replace(after, fleet=fleet, decisions=decisions, memory=memory)
+        fleet = replace(fleet, placement=anywhere)
+    return replace(after, fleet=fleet, memory=replace(context.memory, half_open=half_open))
 
 
 def _frees_quota(context: PlanningContext, member: Member, refusal: UnavailableOffering) -> bool:

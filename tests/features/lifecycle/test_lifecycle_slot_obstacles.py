@@ -15,7 +15,7 @@ from controller.core.stateful.names import DiskName, Slot
 from providers.errors import Rejected
 from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
-from providers.simulated.world.scenario import KnownSubnet
+from providers.simulated.world.scenario import CapacityLimit, KnownSubnet
 from providers.slots import ResourceRequest
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
@@ -232,3 +232,16 @@ def test_empty_slot_stalls_no_other(first: int, second: int) -> None:
     web.ask(vm(second))
     web.until(lambda: web.stalled or web.last.converged)
     assert web.stalled is None
+
+
+@pytest.mark.parametrize("mode", ["Block", "Relax"])
+def test_moving_slot_keeps_the_spread(mode: str) -> None:
+    """A slot with zone-redundant disks leaves an excluded zone only if its next VM fits where the spread needs it."""
+    place = {"zones": ["1", "2", "3"], "whenUnsatisfiable": mode}
+    disks = with_disks(storageAccountType="Premium_ZRS")
+    web = SlotFleet(replicas=6, template=disks, placement=place)
+    web.scenario(capacity=(CapacityLimit(0, zone="2"),))
+    web.edit(placement=place | {"exclude": ["1"]})
+    web.ask(*(name for name, one in web.vms.items() if one.zone == "1"))
+    web.run(60)
+    assert (len(web.serving), web.zones["1"]) == (6, 1)
