@@ -277,8 +277,8 @@ def _not_in_backend_pools(context: PlanningContext) -> frozenset[str]:
 
 
 def _is_warm(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM is in the warm pool, about which no hook or metric is asked."""
-    return member in context.observed.warm
+    """Whether a VM is in the warm pool, about which no hook or metric is asked, and is not judged as a member."""
+    return member.name not in context.pools and member in context.observed.warm
 
 
 # Times.

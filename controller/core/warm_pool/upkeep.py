@@ -139,11 +139,10 @@ def _follow(warm_draft: WarmPoolDraft, member: Member) -> None:
 
 def _is_needed(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool:
     """Whether the floor of a scale-in would keep a VM, if it was a member."""
-    context = warm_draft.context
+    context = replace(warm_draft.context, pools={**warm_draft.context.pools, member.name: pool})
     found = availability_of(context, pool, member)
     as_member = replace(
         context,
-        pools={**context.pools, member.name: pool},
         availability={**context.availability, member.name: found},
         serving={**context.serving, member.name: serving.answer(found)},
     )
@@ -180,8 +179,7 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
-    elif context.fleet.drain is not None and _is_needed(warm_draft, pool, member):
-        # The scale-in would delete the member that is down instead of draining this VM.
+    elif _is_needed(warm_draft, pool, member):
         _let_serve(warm_draft, member)
     elif context.fleet.drain is not None:
         # It gets connections by now. With this disruption record, the scale-in drains it before any VM that serves.

@@ -20,6 +20,7 @@ from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
+from tests.harness.worker_fleet import WorkerFleet
 
 if TYPE_CHECKING:
     from providers.base import ScaleSetSnapshot
@@ -220,3 +221,28 @@ def test_paused_empty_pool_is_refilled() -> None:
     web.edit(autoscale=autoscale(least=0, warm={"members": 1}))
     web.until(lambda: web.deallocated, 20)
     assert web.region.vm(vm(1)).image_version == OLD
+
+
+def test_new_warm_vm_keeps_the_floor() -> None:
+    """A new warm VM that serves is not deallocated while a member is stopped."""
+    web = ScalingFleet(2, autoscale=autoscale())
+    web.needs, web.missing = None, 1
+    web.edit(autoscale=autoscale(warm={"members": 1}))
+    web.until(lambda: web.sent("create"))
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.run(10)
+    assert web.sent("deallocate") == []
+    web.by_hand(vm(1), PowerOperation.START)
+    web.until(lambda: web.names("deallocate") == [vm(3)], 5)
+
+
+def test_unreadable_metric_delays_no_deallocation() -> None:
+    """A warm VM that still runs is deallocated although the idle metric, which is never asked about it, confirms no member."""
+    web = WorkerFleet(2, autoscale=autoscale(warm={"members": 1}))
+    web.problem = "down"
+    web.run(5)
+    web.by_hand(vm(3), PowerOperation.START)
+    web.skip(5)
+    web.write_tags(web.tags | {tags.WARM: "3-"})
+    web.run(20)
+    assert web.names("deallocate") == [vm(3)]
