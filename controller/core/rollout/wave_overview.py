@@ -247,7 +247,7 @@ def _fleet_state(
         pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
     )
     why = why or _WAITING * is_unrecorded
-    if why in {_ROLLING, _WAITING}:
+    if why in {_ROLLING, _WAITING} or (why == _UNTRIED and halt in {_SUSPENDED, _FROZEN}):
         why = halt or why
     elif why == _UNTRIED:
         untried = {key for key, entry in progress.items() if entry.is_untried}

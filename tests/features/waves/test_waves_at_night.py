@@ -140,6 +140,19 @@ def test_untried_template_without_load() -> None:
     assert world.waits("prod").endswith("and no schedule starts one: dev)")
 
 
+def test_suspended_untried_fleet_is_named() -> None:
+    """A wave that waits for a suspended fleet says so, also if no VM has served with the template of that fleet."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    update = world.specs["dev"].pop("update")
+    world.edit("dev")
+    world.run(2)
+    world.edit(*ENVS, template=template(NEW), update=update)
+    world.run(4)
+    world.edit("dev", suspend=True)
+    world.run(4)
+    assert "suspended: dev" in world.waits("prod")
+
+
 def test_untried_pool_hides_no_stall() -> None:
     """A rollout that no schedule starts stalls the next wave, although another pool runs and has an untried template."""
     world = ManyFleets(DEV_FIRST, ENVS)
