@@ -66,9 +66,9 @@ def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | 
         # Those of the fullest zone are spare, if any are in another one.
         fullest = -(-entry.count // max(1, len(set(fleet.placement.zones))))
         spare = fullest if pool.spare and fullest < entry.count else 0
-        # The way back from an override needs no approval, unless it carries out an edit that its author did not know.
+        # The way back from an override needs no approval, but an edit that its author did not know may.
         before = (override.earlier or 0) if override and entry.is_unconfirmed else 0
-        left = pool.replicas if before > pool.replicas else entry.highest
+        left = entry.highest - max(0, before - pool.replicas)
         return WantedCount(pool.replicas - pool.spare, left, entry.count - spare, spare)
     count = min(entry.count, rules.max_replicas)
     left = min(max(entry.highest, count + rules.warm_members), rules.max_replicas)
@@ -316,7 +316,7 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
     state = replace(
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
-    if stored.is_unconfirmed:
+    if stored.is_unconfirmed and state.spec_replicas is None:
         state = replace(state, spec_replicas=pool.replicas)
     return replace(stored, state=state, is_unconfirmed=stored.is_unconfirmed and not pool.autoscale)
 

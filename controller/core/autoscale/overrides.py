@@ -126,7 +126,7 @@ def with_override(
     fixed = None if pool.autoscale else pool.replicas
     if is_foreign:
         # Only an entry that the daemon has confirmed tells its ``replicas``.
-        fixed = entry.state.spec_replicas
+        fixed = None if entry.is_unconfirmed else entry.state.spec_replicas
     entry = entry.with_state(replace(entry.state, override=override, spec_replicas=fixed))
     wanted = max(override.replicas, entry.count if override.is_minimum else 0)
     entry = entry.changed_to(wanted, context.now)

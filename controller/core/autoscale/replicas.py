@@ -83,6 +83,7 @@ class PoolCount:
         startups: How long the latest new VMs took until they served, the oldest first.
         has_warm_pool: Whether the scale set should have the tag ``evenkeel-warm``.
         is_unconfirmed: A command wrote it from another spec than the daemon has, whose ``replicas`` may still need an approval.
+            The daemon adds the ``replicas`` that it first sees, so that a further edit ends the override.
         basis: The rules of ``autoscale`` that the count follows; None if they are unknown.
         edit: What the latest edit of these rules leaves, while the count is higher.
     """
@@ -158,13 +159,13 @@ def _count(entry: re.Match[str], override: Override | None) -> PoolCount:
         kept_until=_time(fields.get("k", "")),
         peaks=tuple(Peak(replicas, until) for replicas, until in peaks if until)[:2],
         override=override,
-        spec_replicas=_number(spec),
+        spec_replicas=_number(spec.removeprefix("?")),
     )
     found = PoolCount(
         state,
         int(entry[3]),
         has_warm_pool="w" in fields,
-        is_unconfirmed=spec == "?",
+        is_unconfirmed=spec.startswith("?"),
         basis=_basis(fields.get("b", "")),
         edit=_edit(fields.get("e", "")),
     )
@@ -215,9 +216,9 @@ def format_counts(counts: Mapping[str, PoolCount], parts: int = tag_values.MAX_P
 
 def _entries(key: str, one: PoolCount, kept: int) -> str:
     state = one.state
-    spec = "?" if one.is_unconfirmed else state.spec_replicas
+    spec = "" if state.spec_replicas is None else str(state.spec_replicas)
     fields = {
-        "r": "" if spec is None else str(spec),
+        "r": "?" * one.is_unconfirmed + spec,
         "b": _format_basis(one.basis) if one.basis else "",
         "e": f"{one.edit.left}@{_format_basis(one.edit.basis)}" if one.edit else "",
         "t": tag_values.format_time(state.since) if state.since else "",

@@ -30,6 +30,7 @@ from controller.core.protection.limits import (
     is_large_deletion,
 )
 from controller.core.protection.requested_removal import (
+    added_by_overrides,
     awaited,
     old_vms,
     requested_removal,
@@ -56,7 +57,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     return approval(
         fleet,
         removed,
-        context.size + old_vms(context) + awaited(context).total(),
+        context.size + old_vms(context) + awaited(context).total() - added_by_overrides(context),
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,

@@ -57,6 +57,13 @@ def awaited(context: PlanningContext) -> Counter[str]:
     return found
 
 
+def added_by_overrides(context: PlanningContext) -> int:
+    """Count the VMs that pools with ``replicas`` have only for an override. They make no edit smaller."""
+    staying = (_existing(context) + awaited(context)) & _left(context)
+    fixed = (pool for pool in context.fleet.pools if not pool.autoscale)
+    return sum(max(0, staying[pool.name] - pool.replicas) for pool in fixed)
+
+
 @once_per_context
 def old_vms(context: PlanningContext) -> int:
     """Count the old VMs of a migration that count as VMs of the fleet."""

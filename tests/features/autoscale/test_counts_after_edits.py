@@ -9,7 +9,7 @@ import pytest
 from controller.core.model import manager, tags
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
-from tests.harness.running_fleet import SIZES, quick, template
+from tests.harness.running_fleet import NEW, SIZES, quick, template
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 pytestmark = pytest.mark.slow
@@ -144,16 +144,18 @@ def test_adopted_vms_raise_no_count(added: int) -> None:
     assert f"set minReplicas to {3 + added} to keep all" in web.said
 
 
-def scale_with_other_spec(web: ScalingFleet, replicas: int) -> None:
-    """Set an override of ten minutes while a daemon has recorded another spec."""
+def scale_with_other_spec(
+    web: ScalingFleet, replicas: int, minutes: float = 10, *, is_minimum: bool = False
+) -> None:
+    """Set an override while a daemon has recorded another spec."""
     now = web.region.clock.now
     record = manager.ManagerRecord("daemon", "host", "0" * 8, "", now, now + manager.VALID_FOR)
     web.write_tags(web.tags | {tags.MANAGER: manager.format_record(record)})
-    web.scale(replicas, minutes=10)
+    web.scale(replicas, minutes=minutes, is_minimum=is_minimum)
     web.write_tags({name: value for name, value in web.tags.items() if name != tags.MANAGER})
 
 
-@pytest.mark.parametrize(("asked", "edited", "left"), [(30, 1, 30), (20, 14, 14), (30, 16, 16)])
+@pytest.mark.parametrize(("asked", "edited", "left"), [(30, 1, 30), (30, 14, 14), (30, 16, 16)])
 def test_unknown_edit_keeps_its_approval(asked: int, edited: int, left: int) -> None:
     """An override that is set without knowing an edit of replicas applies, but its end carries out no large edit."""
     web = ScalingFleet(replicas=16)
@@ -174,6 +176,58 @@ def test_large_override_hides_no_edit() -> None:
     web.edit(replicas=0)
     web.run(30)
     assert (web.names("delete"), web.plan.awaits_approval) == ([], True)
+
+
+@pytest.mark.parametrize("is_own", [False, True], ids=["other spec", "own spec"])
+def test_override_hides_no_edit_elsewhere(*, is_own: bool) -> None:
+    """The VMs that an override adds to one pool do not make the removal of all VMs of another look small."""
+    web = with_pools(pool("a", replicas=2), pool("b", replicas=12))
+    web.edit(update=quick(maxSurge="100%"))
+    if not is_own:
+        scale_with_other_spec(web, 30)
+    web.edit(pools=[pool("a", replicas=2), pool("b", replicas=0)])
+    web.one_pass()
+    if is_own:
+        web.scale(30)
+    web.run(8)
+    assert (web.names("delete"), web.plan.awaits_approval) == ([], True)
+
+
+def test_small_unknown_edit_needs_no_approval() -> None:
+    """The way back from a large override needs no approval because of a small edit that its author did not know."""
+    web = ScalingFleet(replicas=4)
+    scale_with_other_spec(web, 16)
+    web.edit(replicas=3)
+    web.run(15)
+    assert (web.plan.desired < 16, web.plan.approval) == (True, None)
+
+
+def test_edit_ends_override_of_other_spec() -> None:
+    """An edit of replicas ends an override also while an earlier edit, which its author did not know, waits for approval."""
+    web = ScalingFleet(replicas=12)
+    scale_with_other_spec(web, 13, minutes=600)
+    web.edit(replicas=1)
+    web.run(3)
+    assert web.plan.awaits_approval
+    web.edit(replicas=20)
+    web.run(10)
+    assert len(web.vms) == 20
+
+
+def test_minimum_of_other_spec_hides_no_edit() -> None:
+    """Edits from 2 VMs to 20 and back are no part of a minimum that was set while another edit waited for approval."""
+    other = pool("b", replicas=1, template=template(NEW))
+    web = with_pools(pool("a", replicas=2), other)
+    web.edit(pools=[pool("a", replicas=2)])
+    scale_with_other_spec(web, 3, minutes=15, is_minimum=True)
+    web.run(2)
+    web.edit(pools=[pool("a", replicas=20)])
+    web.run(6)
+    web.edit(pools=[pool("a", replicas=2)])
+    web.run(2)
+    web.edit(pools=[pool("a", replicas=2), other])
+    web.run(90)
+    assert (len(web.vms), web.plan.awaits_approval) == (21, True)
 
 
 def test_reverted_edit_needs_no_approval() -> None:
