@@ -335,9 +335,13 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
         # An eviction does not wait for the last job of another VM: docs/reference/spot-notices.md.
         if passes_jobs and record and record.acted_at is None and record.reason != one.reason:
             continue
+        is_operated = [truth.is_operated(moment.vms.get(name, vm)) for moment in one.moments]
+        # If the spec has lost its `drain`, the next request follows at once when a restart has ended. The floor counts that VM as missing.
+        if not one.fleet.drain and record and record.acted_at and not any(is_operated):
+            continue
         is_out = name in one.taken or all(
-            name in moment.drained or truth.is_operated(moment.vms.get(name, vm))
-            for moment in one.moments
+            name in moment.drained or operated
+            for moment, operated in zip(one.moments, is_operated, strict=True)
         )
         is_working = all(
             _is_working(moment.disruption_records.get(name))
