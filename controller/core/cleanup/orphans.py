@@ -167,21 +167,20 @@ def orphan_query(names_to_search: OrphanNames) -> OrphanQuery:
 def is_search_complete(
     names_to_search: OrphanNames, observed: Observed, found: Sequence[OrphanedResource]
 ) -> bool:
-    """Whether the search shows a NIC or disk of every VM that is known to exist.
+    """Whether the search shows a NIC or disk of every VM that is known to exist, and is not empty.
 
     Azure's lists may lag behind. A search that lacks these VMs may lack others, too.
     """
     owners = {owner.lower() for one in found if (owner := names_to_search.owner(one)) is not None}
-    numbers = [(member, names_to_search.serial(member.name)) for member in observed.managed]
-    settled = [(one, serial) for one, serial in numbers if (serial or 0) < names_to_search.floor]
     known = {
         member.name.lower()
-        for member, serial in settled
-        if serial is not None
+        for member in observed.managed
+        if (serial := names_to_search.serial(member.name)) is not None
+        and serial < names_to_search.floor
         and member.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and tags.ADOPTED not in member.instance.tags
     }
-    return known <= owners and bool(owners or settled)
+    return bool(found) and known <= owners
 
 
 def unlisted_owners(

@@ -13,7 +13,7 @@ from controller.core.model import tags
 from controller.core.model.observed import Memory, Serials
 from controller.core.model.reasons import Prevented
 from controller.spec.values import DeletionPolicy, Limits, Override, Process, Suspension
-from providers.base import Health, Lock, LockLevel, OrphanedResource, OrphanKind
+from providers.base import Health, Lock, LockLevel, OrphanedResource, OrphanKind, ProvisioningState
 from tests.core.cleanup.orphan_observations import (
     an_orphan,
     cleaning_fleet,
@@ -245,8 +245,14 @@ def test_kept_orphans_are_not_confirmed() -> None:
     ids=["all", "one VM missing", "nothing", "no VM listed", "all empty", "only an open number"],
 )
 def test_complete_searches(members: list[int], shown: list[int], *, complete: bool) -> None:
-    """A search is complete if it shows a resource of each VM with a settled number, and is not empty without reason."""
+    """A search is complete if it shows a resource of each VM with a settled number, and is not empty."""
     names = orphans.OrphanNames("web", 7, frozenset())
     found = [an_orphan(f"web-{number:06d}-nic") for number in shown]
     seen = observed([a_member(number) for number in members])
     assert orphans.is_search_complete(names, seen, found) is complete
+
+
+def test_empty_search_beside_failed_vms() -> None:
+    """An empty list is no complete search if the only VM has failed, so it does not show that leftovers were deleted."""
+    seen = observed([a_member(1, provisioning_state=ProvisioningState.FAILED)])
+    assert not orphans.is_search_complete(orphans.OrphanNames("web", 7, frozenset()), seen, [])
