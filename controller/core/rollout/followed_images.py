@@ -93,26 +93,29 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
     """An edit or a restart keeps the version of the image: ``latest`` could be too young, or skipped."""
     if progress.is_followed or progress.state is State.ROLLED_BACK:
         return progress
-    stored, good = (
-        read_progress(context.observed).get(progress.key),
-        members.good_version(context, progress),
-    )
+    stored = read_progress(context.observed).get(progress.key)
     is_edited = stored is not None and stored.edit != progress.edit
-    is_same = good is not None and image_history.image_id(good.template) == image_history.image_id(
-        pool.template
-    )
-    if is_same and progress.good_image and (is_edited or not progress.image):
+    if (is_edited or not progress.image) and _has_proven_image(context, pool, progress):
         return replace(progress, image=progress.good_image)
     if progress.image:
         return progress
     if context.observed.serials is None:
         # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
+        good = members.good_version(context, progress)
         earlier = _lowest_version(_present(context, pool), good.template) if good else ""
         shown = (_lowest_version(vms, pool.template) for vms in _witnesses(context, pool))
         progress = replace(progress, image=next(filter(None, shown), ""), good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
         return progress
     return replace(progress, image=_newest(context, pool))
+
+
+def _has_proven_image(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether the proven version is one of the image in the spec. If the proven template is lost, the recorded versions show that."""
+    if good := members.good_version(context, progress):
+        is_same = image_history.image_id(good.template) == image_history.image_id(pool.template)
+        return is_same and bool(progress.good_image)
+    return any(entry.version == progress.good_image for entry in _entries(context, pool))
 
 
 def _witnesses(context: PlanningContext, pool: Pool) -> Iterator[Sequence[Member]]:

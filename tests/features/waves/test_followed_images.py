@@ -10,6 +10,7 @@ import pytest
 
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model.waves import Policy, Wave
+from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.workers.test_kept_disks import at_night, morning
@@ -85,6 +86,17 @@ def test_edit_while_a_version_ages() -> None:
     web.command("restart")
     web.converge()
     assert (len(web.sent("delete")), web.images) == (4, {first: 2})
+
+
+def test_edit_after_lost_templates() -> None:
+    """An edit gives the VMs no version that is too young, although the process does not know their earlier template."""
+    web, first = _web()
+    web.region.publish_image(V1)
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.edit(template=template("latest", osDisk={"sizeGiB": 64}))
+    web.converge()
+    assert (len(web.sent("delete")), web.images) == (2, {first: 2})
 
 
 def test_bad_version() -> None:
