@@ -156,11 +156,12 @@ def _without_successor(context: PlanningContext, pool: Pool, created: int) -> li
     replaced = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in replacing}
     waiting = replacing.keys() - replaced
     members = context.members_of(pool, active)
-    names = {vm.name for vm in members}
     marked = [vm for vm in members if vm.name in waiting]
-    # The successor of a substitute has a place of its own once that is gone, so it is only a VM that no other one waits for.
-    substitutes = [vm for vm in marked if vm.instance.tags.get(REPLACES) in names]
-    others = [vm for vm in marked if vm.instance.tags.get(REPLACES) not in names]
+    # A substitute shares its place with the original, or with another successor of that. Its own successor would have a further
+    # place once it is gone, so that is only a VM that no other one waits for.
+    occupied = {vm.name for vm in members} | (replaced - {None})
+    substitutes = [vm for vm in marked if vm.instance.tags.get(REPLACES) in occupied]
+    others = [vm for vm in marked if vm.instance.tags.get(REPLACES) not in occupied]
     return others + substitutes[: max(0, created - len(others))]
 
 

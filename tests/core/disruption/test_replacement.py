@@ -256,3 +256,16 @@ def test_marked_successor_remains_one() -> None:
     fleet = a_fleet(pools=(a_pool(3),), update=Update(max_surge=Share(2)))
     made = plan_with("1a 4a", members, fleet)
     assert (made.leaving, [step.zone for step in made.creates]) == (None, ["2"])
+
+
+def test_shared_place_gets_no_third_vm() -> None:
+    """Of two marked VMs, the new one is for that whose place has no other VM yet. Otherwise it would seem to have its own later."""
+    same_place = {tags.REPLACES: "web-000001"}
+    members = [
+        a_member(2, "1", tags=same_place),
+        a_member(3, "1"),
+        a_member(4, "2", tags=same_place, **CREATING),
+    ]
+    update = Update(max_surge=Share(2))
+    made = plan_with("2a 3a", members, a_fleet(pools=(a_pool(2),), update=update))
+    assert [step.replaces for step in made.creates] == ["web-000003"]
