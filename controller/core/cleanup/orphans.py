@@ -167,7 +167,7 @@ def orphan_query(names_to_search: OrphanNames) -> OrphanQuery:
 def is_search_complete(
     names_to_search: OrphanNames, observed: Observed, found: Sequence[OrphanedResource]
 ) -> bool:
-    """Whether the search shows a NIC or disk of every VM that is known to exist, and is not empty.
+    """Whether the search shows a NIC or disk of every VM that is known to exist, and of at least one VM.
 
     Azure's lists may lag behind. A search that lacks these VMs may lack others, too.
     """
@@ -180,7 +180,9 @@ def is_search_complete(
         and member.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and tags.ADOPTED not in member.instance.tags
     }
-    return bool(found) and known <= owners
+    # The VMs of a renamed fleet keep their names.
+    present = tuple(member.name for member in observed.managed)
+    return known <= owners and bool(owners or any(one.name.startswith(present) for one in found))
 
 
 def unlisted_owners(

@@ -256,3 +256,10 @@ def test_empty_search_beside_failed_vms() -> None:
     """An empty list is no complete search if the only VM has failed, so it does not show that leftovers were deleted."""
     seen = observed([a_member(1, provisioning_state=ProvisioningState.FAILED)])
     assert not orphans.is_search_complete(orphans.OrphanNames("web", 7, frozenset()), seen, [])
+
+
+def test_search_with_only_other_resources() -> None:
+    """A list that shows only the address of a load balancer does not show that leftovers were deleted."""
+    address = replace(an_orphan("web-lb-ip"), kind=OrphanKind.ADDRESS)
+    names = orphans.OrphanNames("web", 7, frozenset())
+    assert not orphans.is_search_complete(names, observed([]), [address])
