@@ -179,7 +179,8 @@ def _prepare(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> None:
         extensions.install_next(
             starting.with_pools(context, {member.name: pool}), warm_draft.draft, member
         )
-    elif _is_needed(warm_draft, pool, member):
+    elif context.fleet.drain is not None and _is_needed(warm_draft, pool, member):
+        # The scale-in would delete the member that is down instead of draining this VM.
         _let_serve(warm_draft, member)
     elif context.fleet.drain is not None:
         # It gets connections by now. With this disruption record, the scale-in drains it before any VM that serves.

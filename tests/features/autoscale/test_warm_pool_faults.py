@@ -223,17 +223,15 @@ def test_paused_empty_pool_is_refilled() -> None:
     assert web.region.vm(vm(1)).image_version == OLD
 
 
-def test_new_warm_vm_keeps_the_floor() -> None:
-    """A new warm VM that serves is not deallocated while a member is stopped."""
+def test_stopped_member_keeps_no_warm_vm() -> None:
+    """Without drain, new warm VMs are deallocated also while a member is stopped: they were never members, and would be billed."""
     web = ScalingFleet(2, autoscale=autoscale())
     web.needs, web.missing = None, 1
-    web.edit(autoscale=autoscale(warm={"members": 1}))
+    web.edit(autoscale=autoscale(warm={"members": 4}))
     web.until(lambda: web.sent("create"))
     web.by_hand(vm(1), PowerOperation.POWER_OFF)
-    web.run(10)
-    assert web.sent("deallocate") == []
-    web.by_hand(vm(1), PowerOperation.START)
-    web.until(lambda: web.names("deallocate") == [vm(3)], 5)
+    web.run(30)
+    assert (len(web.deallocated), web.sent("delete")) == (4, [])
 
 
 def test_unreadable_metric_delays_no_deallocation() -> None:
