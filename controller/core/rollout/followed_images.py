@@ -111,11 +111,16 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
 
 
 def _has_proven_image(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether the proven version is one of the image in the spec. If the proven template is lost, the recorded versions show that."""
+    """Whether the proven version is one of the image in the spec.
+
+    If the proven template is lost, the VMs or the recorded versions show that.
+    """
     if good := members.good_version(context, progress):
         is_same = image_history.image_id(good.template) == image_history.image_id(pool.template)
         return is_same and bool(progress.good_image)
-    return any(entry.version == progress.good_image for entry in _entries(context, pool))
+    shown = (_lowest_version([vm], pool.template) for vm in _present(context, pool))
+    recorded = (entry.version for entry in _entries(context, pool))
+    return progress.good_image in {*shown, *recorded} - {""}
 
 
 def _witnesses(context: PlanningContext, pool: Pool) -> Iterator[Sequence[Member]]:

@@ -362,3 +362,17 @@ def test_empty_pool_settles_on_a_version() -> None:
     assert len(recorded) == 1
     world.edit("prod", replicas=1)
     world.until(lambda: world.images("prod") == [V1])
+
+
+def test_return_to_image_after_lost_templates() -> None:
+    """After an edit to another image and back, the VMs get no version that is too young."""
+    web, first = _web()
+    web.region.publish_image(V1)
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    other = template("latest")
+    web.edit(template=other | {"image": other["image"] | {"sku": "minimal"}})
+    web.one_pass()
+    web.edit(template=template("latest", osDisk={"sizeGiB": 64}))
+    web.converge()
+    assert web.images == {first: 2}
