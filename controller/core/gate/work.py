@@ -110,6 +110,13 @@ def _out_of_service(context: PlanningContext) -> Iterator[Member]:
         is_evicted = work.candidate.is_imminent and drain.is_needed(context, work.member)
         if is_evicted or (work.record.acted_at and was_serving and interrupts):
             yield work.member
+    # If the spec has lost its ``drain``, the next request follows at once, and traffic is restored only in the next pass.
+    records = {} if context.fleet.drain else context.disruption_records
+    for member in context.by_phase.active if records else ():
+        record = records.get(member.name)
+        is_drained = record and record.acted_at and record.drained_at and not record.waits
+        if is_drained and context.health[member.name] is Answer.YES:
+            yield member
     for candidate in selection.new:
         record = context.disruption_records.get(candidate.member.name)
         if record and record.waits and record.drained_at and not record.stays_drained:

@@ -462,3 +462,14 @@ def test_maintenance_restarts_no_failed_repair() -> None:
     web.region.offer_maintenance(vm(1))
     web.run(20)
     assert (web.names("restart"), web.stalled) == ([vm(1)], "RepairFailed"), web.transcript()
+
+
+def test_lost_drain_keeps_one_zone() -> None:
+    """If the spec loses its drain, the next zone waits until the restarted VM gets its connections back."""
+    update = quick(maxSurge=0, maxUnavailable=2)
+    web = RunningFleet(drain={"timeoutMinutes": 1}, update=update)
+    web.edit(operations=[{"id": "op", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("restart"))
+    web.edit(drain=None)
+    web.converge()
+    assert [one.serving for one in web.sent("restart")] == [2, 2, 2]

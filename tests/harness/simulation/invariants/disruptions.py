@@ -335,13 +335,9 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
         # An eviction does not wait for the last job of another VM: docs/reference/spot-notices.md.
         if passes_jobs and record and record.acted_at is None and record.reason != one.reason:
             continue
-        is_operated = [truth.is_operated(moment.vms.get(name, vm)) for moment in one.moments]
-        # If the spec has lost its `drain`, the next request follows at once when a restart has ended. The floor counts that VM as missing.
-        if not one.fleet.drain and record and record.acted_at and not any(is_operated):
-            continue
         is_out = name in one.taken or all(
-            name in moment.drained or operated
-            for moment, operated in zip(one.moments, is_operated, strict=True)
+            name in moment.drained or truth.is_operated(moment.vms.get(name, vm))
+            for moment in one.moments
         )
         is_working = all(
             _is_working(moment.disruption_records.get(name))
@@ -392,10 +388,20 @@ def _begins(one: Disruption) -> bool:
     return is_work and one.was_healthy and is_serving
 
 
+def _is_restarted(truth: DisruptionChecker, one: Disruption, vm: InstanceRecord) -> bool:
+    """Whether a VM is out of service only by a drain that the spec has lost. The floor counts it as missing."""
+    record = one.moments[0].disruption_records.get(vm.name)
+    is_busy = vm.name in one.taken or any(
+        truth.is_operated(moment.vms.get(vm.name, vm)) for moment in one.moments
+    )
+    return bool(not one.fleet.drain and record and record.acted_at and not is_busy)
+
+
 def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I29: at most ``maxSurge`` plus ``maxUnavailable`` VMs are disrupted at a time, for all reasons together."""
     updated = _being_updated(truth, one) - truth.updated_while_down
-    others = sorted({vm.name for vm in _in_progress(truth, one)} | updated)
+    out = {vm.name for vm in _in_progress(truth, one) if not _is_restarted(truth, one, vm)}
+    others = sorted(out | updated)
     if not (others and _begins(one)):
         return
     # A drain or a change in place that began under an earlier spec is completed.
