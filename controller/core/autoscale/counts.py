@@ -111,6 +111,18 @@ def read_counts(fleet: Fleet, observed: Observed) -> dict[str, PoolCount]:
     return dict(known[1])
 
 
+def only_for_overrides(fleet: Fleet, observed: Observed, present: Counter[str]) -> int:
+    """Count those of the ``present`` VMs that pools have only for an override. They make no edit smaller."""
+    entries, added = read_counts(fleet, observed), 0
+    for pool in fleet.pools:
+        override = entries[pool.name].state.override if pool.name in entries else None
+        earlier = override.earlier if override else None
+        usual = earlier if pool.autoscale else pool.replicas
+        if usual is not None:
+            added += max(0, min(present[pool.name], pool.wanted.left) - usual)
+    return added
+
+
 def has_open_edit(fleet: Fleet, observed: Observed) -> bool:
     """Whether the count of a pool does not follow an edit of its ``autoscale`` yet."""
     return any(entry.open_edit for entry in read_counts(fleet, observed).values())
@@ -316,7 +328,9 @@ def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:
     state = replace(
         state, since=tag_values.not_later(state.since, now), kept_until=kept_until, peaks=peaks
     )
-    if stored.is_unconfirmed and state.spec_replicas is None:
+    # The return to the number before the override is no edit for its author.
+    is_reverted = state.override is not None and state.override.earlier == pool.replicas
+    if stored.is_unconfirmed and (state.spec_replicas is None or is_reverted):
         state = replace(state, spec_replicas=pool.replicas)
     return replace(stored, state=state, is_unconfirmed=stored.is_unconfirmed and not pool.autoscale)
 

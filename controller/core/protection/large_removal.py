@@ -14,7 +14,13 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import has_open_edit, read_counts, with_counts
+from controller.core.autoscale.counts import (
+    count_members,
+    has_open_edit,
+    only_for_overrides,
+    read_counts,
+    with_counts,
+)
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.migration.share import old_vms_in_place
 from controller.core.model.availability import LEAVING, classify
@@ -111,14 +117,14 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         and now - record.waiting_since > PERIOD
     )
     if is_observe_only(fleet) or is_old or approval_tokens.is_given(fleet, used, now):
-        return Removal(groups, members, 0)
+        return Removal(groups, members - _added(fleet, observed), 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
     removed = before - outside - max(protected, left - _still_to_go(fleet, observed))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
         removed -= min(max(0, members - left), _count_replaced(fleet, observed, now))
-    return Removal(groups, before, max(0, removed))
+    return Removal(groups, before - _added(fleet, observed), max(0, removed))
 
 
 def must_wait(
@@ -137,7 +143,8 @@ def must_wait(
         before - members + requested,
         max(requested, before - _left(fleet)),
     )
-    return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
+    own = Removal(frozenset(), before - _added(fleet, observed), removed)
+    return _is_large_in_a_group(own, observed.others)
 
 
 def new_tag_value(
@@ -180,6 +187,10 @@ def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
             before, removed = sums.get(group, sums[""])
             sums[group] = (before + other.before, removed + other.removed)
     return any(is_large_deletion(removed, before) for before, removed in sums.values())
+
+
+def _added(fleet: Fleet, observed: Observed) -> int:
+    return only_for_overrides(fleet, observed, count_members(fleet, observed))
 
 
 def _left(fleet: Fleet) -> int:

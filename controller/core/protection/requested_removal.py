@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.counts import only_for_overrides
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.migration import share
@@ -58,10 +59,9 @@ def awaited(context: PlanningContext) -> Counter[str]:
 
 
 def added_by_overrides(context: PlanningContext) -> int:
-    """Count the VMs that pools with ``replicas`` have only for an override. They make no edit smaller."""
+    """Count the VMs that stay only for an override."""
     staying = (_existing(context) + awaited(context)) & _left(context)
-    fixed = (pool for pool in context.fleet.pools if not pool.autoscale)
-    return sum(max(0, staying[pool.name] - pool.replicas) for pool in fixed)
+    return only_for_overrides(context.fleet, context.observed, staying)
 
 
 @once_per_context

@@ -259,3 +259,36 @@ def test_second_override_from_other_spec_applies() -> None:
     scale_with_other_spec(web, 15)
     web.reach(15, 10)
     web.reach(2)
+
+
+def test_revert_keeps_override_of_other_spec() -> None:
+    """An override outlasts the revert of an edit that its author did not know, and that was never carried out."""
+    web = ScalingFleet(replicas=16)
+    scale_with_other_spec(web, 24, minutes=600)
+    web.edit(replicas=1)
+    web.run(8)
+    web.edit(replicas=16)
+    web.run(8)
+    assert (len(web.vms), web.names("delete")) == (24, [])
+
+
+def test_autoscaled_override_hides_no_edit() -> None:
+    """The VMs that an override adds to an autoscaled pool do not make the removal of all VMs of another look small."""
+    scaled = pool("a", autoscale=autoscale())
+    web = with_pools(scaled, pool("b", replicas=12))
+    web.scale(30)
+    web.run(8)
+    web.edit(pools=[scaled, pool("b", replicas=0)])
+    web.run(8)
+    assert (web.names("delete"), web.plan.awaits_approval) == ([], True)
+
+
+def test_override_hides_no_series_of_edits() -> None:
+    """Edits that are large together wait, as they do without an override."""
+    web = with_pools(pool("a", replicas=2), pool("b", replicas=20))
+    web.scale(45)
+    web.run(8)
+    for replicas in (14, 8, 2):
+        web.edit(pools=[pool("a", replicas=2), pool("b", replicas=replicas)])
+        web.run(4)
+    assert (len(web.names("delete")), web.plan.awaits_approval) == (6, True)
