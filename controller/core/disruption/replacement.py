@@ -127,9 +127,7 @@ class _Advancer:
         context, one = self._context, work.candidate
         is_lost = one.is_imminent and one.effect is Effect.NONE
         is_drained = (
-            is_lost
-            and drain.is_needed(context, one.member)
-            and not floor.is_last(self.gate.ledger, one.member)
+            is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)
         )
         if is_drained or record.has_no_traffic:
             self._outcomes.count_as_drained(one, self.gate)
@@ -143,6 +141,13 @@ class _Advancer:
             record, state = drain.draining(context, one, record)
             self._outcomes.carry_out(one, state)
             self._outcomes.add(one, record, Stage.DRAINING, state.waits or obstacle)
+
+    def _is_last(self, member: Member) -> bool:
+        """Whether no other VM of its pool serves. The ledger also counts drained ones, which may take long to come back."""
+        context = self._context
+        own = context.members_of(context.pools[member.name], context.by_phase.active)
+        others = {context.serving[vm.name] for vm in own if vm.name != member.name}
+        return others <= {Answer.NO} or floor.is_last(self.gate.ledger, member)
 
     def _obstacle(self, work: Work) -> Blocked | None:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""
@@ -165,7 +170,8 @@ class _Advancer:
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None
-        if needed_back and not (one.is_imminent or is_under_way(context, one.member, record)):
+        cannot_wait = one.is_imminent and not self._is_last(one.member)
+        if needed_back and not (cannot_wait or is_under_way(context, one.member, record)):
             outcomes.add(one, record, Stage.DRAINING, needed_back)
             return
         record, state = (

@@ -6,8 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from controller.core.disruption.disruption_records import format_records
+from controller.core.disruption.disruption_records import DisruptionRecord, format_records
 from controller.core.model import tag_values, tags
+from controller.core.model.hooks import HookResult
+from controller.core.model.reasons import Reason
+from controller.spec.values import Action
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, vm
 
@@ -42,3 +45,18 @@ def test_notice_precedes_a_recorded_drain() -> None:
     web.missing, web.reporting = 2, {vm(2): PREEMPT}
     web.run(3)
     assert web.names("drain") == [vm(2)]
+
+
+def test_last_vm_outlasts_an_undone_drain() -> None:
+    """A VM that is about to be evicted keeps its connections while the only other one still waits to get its own back."""
+    web = SpotFleet(replicas=2, update={"maxSurge": 0, "maxUnavailable": 1, "steps": []})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(3)
+    drained = web.disruption_records[vm(1)]
+    noticed = DisruptionRecord("2", Reason.EVICTION_NOTICE).draining(web.region.clock.now)
+    records = format_records([drained.undrained(), noticed])
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, records))
+    web.hooks.scripts["runner"] = HookResult.PENDING
+    web.missing, web.reporting = 2, {vm(2): PREEMPT}
+    web.run(1)
+    assert web.serving == {vm(2)}
