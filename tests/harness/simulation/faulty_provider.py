@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.engine.system.clock import Clock
 from providers import clock_skew
-from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
-from providers.errors import ProviderError
+from providers.base import LockChange, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
+from providers.errors import Forbidden, ProviderError
 from providers.middleware import Call, Change, Middleware
 from providers.shielding import shield
 from providers.simulated.world import error_texts
@@ -185,6 +185,9 @@ class FaultyProvider(Middleware):
         world.maybe_kill(process, Fault.CRASH_APPLIED, raising=False)
 
     def _response_received(self, change: CheckedChange, error: ProviderError | None) -> None:
+        # A missing role for locks must delay no work on VMs, so that refusal makes no pass fail.
+        if isinstance(change.request, LockChange) and isinstance(error, Forbidden):
+            return
         self._world.rates.answered(
             self._process, change.ref, change.verb, error=error, its_now=self._clock.now
         )
