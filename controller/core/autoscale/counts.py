@@ -26,7 +26,8 @@ from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.pools import assign_pools, assign_with_role
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import read_open_serials, serial_of
+from controller.core.model.unclaimed import find_unclaimed
 from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import WantedCount
 from providers.base import PowerState
@@ -158,7 +159,15 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
         for pool in fleet.pools
     }
-    return {name: one for name, one in found.items() if one is not None}
+    # A scale-in is not over while VMs without their tags may come back: these would look like growth.
+    untagged = len(find_unclaimed(fleet, observed, read_open_serials(fleet, observed), now))
+    return {
+        name: replace(entry, highest=entry.count)
+        if existing[name] + untagged <= entry.count
+        else entry
+        for name, entry in found.items()
+        if entry is not None
+    }
 
 
 def _newer_than_tags(observed: Observed) -> datetime | None:
@@ -307,14 +316,9 @@ def _in_force(
             None  # Only its spec sets the size of a voting group, also after an earlier override.
         )
     stored = stored and _plausible(pool, stored, now)
-    found = (
-        _autoscaled(pool.autoscale, stored, existing, now)
-        if pool.autoscale
-        else _fixed(pool, stored, existing, now)
-    )
-    if found is not None and existing <= found.count:
-        return replace(found, highest=found.count)
-    return found
+    if pool.autoscale:
+        return _autoscaled(pool.autoscale, stored, existing, now)
+    return _fixed(pool, stored, existing, now)
 
 
 def _plausible(pool: Pool, stored: PoolCount, now: datetime) -> PoolCount:

@@ -14,6 +14,7 @@ from controller.core.model.autoscale import Override
 from controller.core.model.observed import Removal
 from controller.core.plan import observe_context, plan
 from controller.core.protection.large_removal import is_requested, removal_of
+from providers.base import TagChange
 from tests.harness.running_fleet import pools
 from tests.harness.scaling_fleet import TARGET, ScalingFleet, autoscale
 
@@ -82,6 +83,21 @@ def test_lost_tags_are_no_edit() -> None:
     web.write_tags({})
     web.until(lambda: web.sent("delete"), 40)
     assert not any(done.report.plan.approval for done in web.passes)
+
+
+def test_restored_tags_are_no_growth() -> None:
+    """A count that fell while the VMs lacked their tags does not rise again when they have them back."""
+    web = busy()
+    owner = web.tags[tags.OWNER]
+    for name in web.vms:
+        web.by_hand(name, TagChange({tags.OWNER: None}))
+    web.needs = 1
+    web.scale(2)
+    web.run(3)
+    for name in web.vms:
+        web.by_hand(name, TagChange({tags.OWNER: owner}))
+    web.one_pass()
+    assert web.recorded() == 2
 
 
 def test_approval_works_once() -> None:
