@@ -367,3 +367,16 @@ def test_edit_of_sizes_proves_nothing() -> None:
     web.run(2)
     assert web.images == {NEW: 1}
     assert web.rollout.state != "Done"
+
+
+@pytest.mark.parametrize("last_request", ["userData", "tag"])
+def test_held_vm_fails_the_template(last_request: str) -> None:
+    """New user data that breaks the first VM reaches no second one, also if the first is held before its closing tag."""
+    web = RunningFleet(replicas=4, update=quick())
+    web.region.add(BadTemplate(contains="mode=fast"))
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: web.sent("userData") and web.requests[-1].kind == last_request)
+    (first,) = web.names("userData")
+    web.hold(first)
+    web.run(30)
+    assert (web.names("userData"), web.rollout.state) == ([first], "RolledBack")

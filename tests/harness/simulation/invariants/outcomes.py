@@ -23,7 +23,6 @@ from tests.harness.simulation.invariants.counts import wrong_count
 from tests.harness.simulation.moments import (
     REGULAR_PRICE,
     domain_of,
-    is_being_updated,
     least_cost,
     pool_of,
     protected_by,
@@ -266,13 +265,9 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     restarted = {name for name in members if (serial_of(name) or 0) < progress.oldest}
     trying = members.keys() - it.outdated - world.checker.adopted - restarted
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
-    # A VM whose change in place a hold has stopped halfway does not show whether the whole template works.
-    halted = {
-        name for name in trying & (it.now.held | it.protected) if is_being_updated(members[name])
-    }
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
-        for name in trying - world.checker.without_extensions - it.left_by_people - halted
+        for name in trying - world.checker.without_extensions - it.left_by_people
     )
     has_way_back = progress.good != progress.target and not world.may_lack_templates
     others_work = it.now.members.keys() - trying <= it.now.proven
