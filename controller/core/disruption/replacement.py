@@ -146,8 +146,17 @@ class _Advancer:
         """Whether no other VM of its pool serves. The ledger also counts drained ones, which may take long to come back."""
         context = self._context
         own = context.members_of(context.pools[member.name], context.by_phase.active)
-        others = {context.serving[vm.name] for vm in own if vm.name != member.name}
-        return others <= {Answer.NO} or floor.is_last(self.gate.ledger, member)
+        others = (vm for vm in own if vm.name != member.name)
+        return not any(map(self._may_serve, others)) or floor.is_last(self.gate.ledger, member)
+
+    def _may_serve(self, member: Member) -> bool:
+        """A VM whose drain is only recorded has its connections until this pass takes them."""
+        context, name = self._context, member.name
+        record = context.disruption_records.get(name)
+        if record and record.is_provisional and record.drained_at:
+            is_out = name in self.gate.ledger.admitted or is_under_way(context, member, record)
+            return not is_out and context.health[name] is not Answer.NO
+        return context.serving[name] is not Answer.NO
 
     def _obstacle(self, work: Work) -> Blocked | None:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""

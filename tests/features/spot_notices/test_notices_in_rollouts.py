@@ -60,3 +60,20 @@ def test_last_vm_outlasts_an_undone_drain() -> None:
     web.missing, web.reporting = 2, {vm(2): PREEMPT}
     web.run(1)
     assert web.serving == {vm(2)}
+
+
+def test_one_of_two_noticed_stays() -> None:
+    """Of two VMs that are about to be evicted, only one keeps its connections while the third still waits to get its own back."""
+    web = SpotFleet(replicas=3, update={"maxSurge": 0, "maxUnavailable": 2, "steps": []})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(3)
+    drained = web.disruption_records[vm(1)]
+    noticed = [
+        DisruptionRecord(key, Reason.EVICTION_NOTICE).draining(web.region.clock.now) for key in "23"
+    ]
+    records = format_records([drained.undrained(), *noticed])
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, records))
+    web.hooks.scripts["runner"] = HookResult.PENDING
+    web.missing, web.reporting = 3, {vm(2): PREEMPT, vm(3): PREEMPT}
+    web.run(3)
+    assert len(web.serving) == 1, web.transcript()
