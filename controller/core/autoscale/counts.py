@@ -116,12 +116,16 @@ def only_for_overrides(fleet: Fleet, observed: Observed, present: Counter[str]) 
     """Count those of the ``present`` VMs that pools have only for an override. They make no edit smaller."""
     entries, added = read_counts(fleet, observed), 0
     for pool in fleet.pools:
-        override = entries[pool.name].state.override if pool.name in entries else None
-        earlier = override.earlier if override else None
-        usual = earlier if pool.autoscale else pool.replicas
+        usual = _before_override(entries.get(pool.name)) if pool.autoscale else pool.replicas
         if usual is not None:
             added += max(0, min(present[pool.name], pool.wanted.left) - usual)
     return added
+
+
+def _before_override(entry: PoolCount | None) -> int | None:
+    """Return the count before the override of an autoscaled pool; None if it has none, or demand has passed it."""
+    override = entry.state.override if entry else None
+    return override.earlier if entry and override and entry.count <= override.replicas else None
 
 
 def has_open_edit(fleet: Fleet, observed: Observed) -> bool:

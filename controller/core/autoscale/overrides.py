@@ -119,7 +119,12 @@ def with_override(
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
     before = existing + _old_vms_of(context, pool) if is_foreign else pool.wanted.total
     entry = entry or PoolCount(State(before), existing)
-    first = entry.state.override if entry.is_unconfirmed else None
+    first = entry.state.override
+    # The VMs of the first override remain those of an override, unless demand has passed it.
+    is_continued = (
+        first and pool.autoscale and (first.earlier or 0) <= entry.count <= first.replicas
+    )
+    first = first if entry.is_unconfirmed or is_continued else None
     entry = counts.without_override(entry, pool.autoscale, existing, context.now)
     total = counts.with_spare(fleet, pool, override.replicas)
     override = replace(override, replicas=total, earlier=first.earlier if first else entry.count)

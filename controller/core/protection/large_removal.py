@@ -95,7 +95,7 @@ def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
     is_waiting = plan.approval is not None and plan.approval.holds_scale_in
     # A migration and an edit of autoscale go ahead without a deletion in the plan.
     now = observed.observed_at
-    is_migration = bool(plan.migration) and _count(fleet, observed, now) > _left(fleet)
+    is_migration = bool(plan.migration) and _count(fleet, observed, now) > _left(fleet, observed)
     return is_scale_in or is_waiting or is_migration or has_open_edit(fleet, observed)
 
 
@@ -108,7 +108,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     subscription.
     """
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
-    members, left = _count(fleet, observed, now), _left(fleet)
+    members, left = _count(fleet, observed, now), _left(fleet, observed)
     tags = {**_tags(observed), **approval_tokens.approved_tag(observed)}
     used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
     is_old = (
@@ -117,14 +117,14 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         and now - record.waiting_since > PERIOD
     )
     if is_observe_only(fleet) or is_old or approval_tokens.is_given(fleet, used, now):
-        return Removal(groups, members - _added(fleet, observed), 0)
+        return Removal(groups, members, 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
     removed = before - outside - max(protected, left - _still_to_go(fleet, observed))
     if not fleet.absent:
         # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
         removed -= min(max(0, members - left), _count_replaced(fleet, observed, now))
-    return Removal(groups, before - _added(fleet, observed), max(0, removed))
+    return Removal(groups, before, max(0, removed))
 
 
 def must_wait(
@@ -141,10 +141,9 @@ def must_wait(
     before = max(members, record.before_now(now))
     removed = min(
         before - members + requested,
-        max(requested, before - _left(fleet)),
+        max(requested, before - _left(fleet, observed)),
     )
-    own = Removal(frozenset(), before - _added(fleet, observed), removed)
-    return _is_large_in_a_group(own, observed.others)
+    return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 
 def new_tag_value(
@@ -189,13 +188,12 @@ def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
     return any(is_large_deletion(removed, before) for before, removed in sums.values())
 
 
-def _added(fleet: Fleet, observed: Observed) -> int:
-    return only_for_overrides(fleet, observed, count_members(fleet, observed))
-
-
-def _left(fleet: Fleet) -> int:
-    """Count the VMs that the spec leaves."""
-    return 0 if is_deletion_requested(fleet) else sum(pool.wanted.left for pool in fleet.pools)
+def _left(fleet: Fleet, observed: Observed) -> int:
+    """Count the VMs that the spec leaves, without those of overrides."""
+    if is_deletion_requested(fleet):
+        return 0
+    left = Counter({pool.name: pool.wanted.left for pool in fleet.pools})
+    return left.total() - only_for_overrides(fleet, observed, left)
 
 
 def _still_to_go(fleet: Fleet, observed: Observed) -> int:
@@ -215,7 +213,8 @@ def _vms(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
 
 def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
     own = len(_active(fleet, observed, now))
-    return own + old_vms_in_place(fleet, observed, own)
+    added = only_for_overrides(fleet, observed, count_members(fleet, observed))
+    return own + old_vms_in_place(fleet, observed, own) - added
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:

@@ -272,12 +272,14 @@ def test_revert_keeps_override_of_other_spec() -> None:
     assert (len(web.vms), web.names("delete")) == (24, [])
 
 
-def test_autoscaled_override_hides_no_edit() -> None:
+@pytest.mark.parametrize("times", [1, 2], ids=["set", "extended"])
+def test_autoscaled_override_hides_no_edit(times: int) -> None:
     """The VMs that an override adds to an autoscaled pool do not make the removal of all VMs of another look small."""
     scaled = pool("a", autoscale=autoscale())
     web = with_pools(scaled, pool("b", replicas=12))
-    web.scale(30)
-    web.run(8)
+    for _ in range(times):
+        web.scale(30)
+        web.run(8)
     web.edit(pools=[scaled, pool("b", replicas=0)])
     web.run(8)
     assert (web.names("delete"), web.plan.awaits_approval) == ([], True)
@@ -292,3 +294,27 @@ def test_override_hides_no_series_of_edits() -> None:
         web.edit(pools=[pool("a", replicas=2), pool("b", replicas=replicas)])
         web.run(4)
     assert (len(web.names("delete")), web.plan.awaits_approval) == (6, True)
+
+
+def test_override_between_edits_hides_no_series() -> None:
+    """Edits that are large together wait, also if an override is set between them."""
+    web = with_pools(pool("a", replicas=2), pool("b", replicas=20))
+    web.edit(pools=[pool("a", replicas=2), pool("b", replicas=11)])
+    web.run(4)
+    web.scale(15)
+    web.run(6)
+    web.edit(pools=[pool("a", replicas=2), pool("b", replicas=2)])
+    web.run(4)
+    assert (len(web.names("delete")), web.plan.awaits_approval) == (9, True)
+
+
+def test_demand_above_minimum_counts() -> None:
+    """A minimum of 4 has not added the 40 VMs that the load needs, so an edit that takes 12 of 52 VMs needs no approval."""
+    scaled = pool("a", autoscale=autoscale())
+    web = with_pools(scaled, pool("b", replicas=12))
+    web.scale(4, minutes=600, is_minimum=True)
+    web.needs = 40
+    web.reach(52)
+    web.edit(pools=[scaled, pool("b", replicas=0)])
+    web.run(8)
+    assert (len(web.names("delete")), web.plan.awaits_approval) == (12, False)
