@@ -450,8 +450,10 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
     assert stall.plan is not None
     assert stall.observed is not None
-    if stall.plan.desired == len(done.now.members):
-        said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
+    said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
+    # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
+    awaits_job = "the drain is overdue: it is busy" in said.message
+    if stall.plan.desired == len(done.now.members) and not awaits_job:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
