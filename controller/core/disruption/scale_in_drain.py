@@ -33,6 +33,7 @@ _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
 _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
 _RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
+_SWITCHING_OFF = Blocked(Prevented.IN_PROGRESS, "a person is switching it off")
 
 
 def drain_first(context: PlanningContext, draft: PlanDraft) -> None:
@@ -113,6 +114,10 @@ class _Drainer:
         before = context.disruption_records.get(member.name)
         if not drain.is_needed(context, member):
             return True
+        if before and before.is_by_person and before.is_in_progress(member.instance, context.now):
+            # It will need no drain. The record of one would forget who has switched it off, if the scale-in is withdrawn.
+            outcomes.add(one, before, Stage.PENDING, _SWITCHING_OFF)
+            return False
         if obstacle := self._obstacle(one, before):
             # Its recorded drain is why it was chosen. Without that, the scale-in would change back to the VM that is returning.
             if before is None or (obstacle is _RETURNING and before.drained_at):

@@ -661,3 +661,19 @@ def test_lost_tags_leave_fleet_ready() -> None:
     web = RunningFleet({"consul": HookResult.DONE}, drain=HOOK)
     web.write_tags({})
     assert web.one_pass().status.ready == 3
+
+
+def test_withdrawn_scale_in_keeps_a_stop() -> None:
+    """A VM that a person is stopping is not started by a repair after a scale-in has chosen it and was withdrawn."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    web = RunningFleet(drain={"timeoutMinutes": 5}, repair=repair)
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    found = power.records_before_request(context, seen.observed.members[0], Action.STOP)
+    web.write_tags({**web.tags, tags.LEAVING: disruption_records.format_records(found)})
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.edit(replicas=2)
+    web.one_pass()
+    web.edit(replicas=3)
+    web.run(15)
+    assert (web.requests, web.serving) == ([], {vm(2), vm(3)})
