@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import read_records, records_by_name
+from controller.core.disruption.disruption_records import key_of, read_records, records_by_name
+from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import NOT_SERVING, Phase, classify
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
@@ -222,6 +223,10 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         if not _is_substitute(observed, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
+    # A failed VM that goes into quarantine leaves its pool with this plan, too.
+    entries = read_entries(observed, dict(plan.records))
+    quarantined = {key for key, entry in entries.items() if entry.has_failed}
+    gone |= {one.name for one in observed.owned if key_of(one) in quarantined}
     # Another VM has the place of one that is marked for a replacement or an operation. It counts again when that work has ended.
     kept |= {
         one.instance
