@@ -60,6 +60,16 @@ def is_refused(context: PlanningContext) -> bool:
     return context.fleet.rebalance is not None and any(one.name not in found for one in marked)
 
 
+def is_no_better(context: PlanningContext, pool: Pool, successor: Member) -> bool:
+    """Whether a pool replaces VMs only to rebalance, and an existing VM would be no better than any of them."""
+    replacing, cell = context.decisions.replacing, spread.cell_of(context.topology, successor)
+    marked = [vm for vm in members.active(context, pool) if vm.name in replacing]
+    return bool(marked) and all(
+        replacing[vm.name] in REASONS and not _suits(context, vm, replacing[vm.name], cell)
+        for vm in marked
+    )
+
+
 @once_per_context
 def _candidates(context: PlanningContext) -> Sequence[Candidate]:
     if context.fleet.rebalance is None:

@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
-from controller.core.disruption import disruption_records
+from controller.core.disruption import disruption_records, rebalance
 from controller.core.model import unavailable_offerings
 from controller.core.model.availability import (
     LEAVING,
@@ -96,7 +96,7 @@ def take(warm_draft: WarmPoolDraft, active: Sequence[Member]) -> None:
 def _in_right_places(
     warm_draft: WarmPoolDraft, pool: Pool, available: list[Member], active: Sequence[Member]
 ) -> list[Member]:
-    """If a pool lacks only successors, leave out the VMs that would weaken a promise: a scale-in would put them back."""
+    """If a pool lacks only successors, leave out the VMs that would weaken a promise or rebalance nothing: a scale-in would put them back."""
     context, awaited = warm_draft.context, warm_draft.context.decisions.awaited
     successors = len(awaited.origins_of(pool.name)) if awaited else 0
     staying = [vm for vm in active if vm.name not in context.decisions.replacing]
@@ -106,7 +106,10 @@ def _in_right_places(
         vm
         for vm in available
         if warm_draft.entry(vm).stage is WarmStage.STARTING
-        or awaited.origin_for(pool.name, context.topology.domain_of(vm))
+        or (
+            awaited.origin_for(pool.name, context.topology.domain_of(vm))
+            and not rebalance.is_no_better(context, pool, vm)
+        )
     ]
 
 

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
+from controller.core.model import tags
 from controller.core.protection import large_removal
 from controller.spec.values import Action
-from providers.base import PowerOperation
+from providers.base import PowerOperation, TagChange
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -168,3 +169,15 @@ def test_starting_vm_is_no_substitute() -> None:
     web.one_pass()
     web.converge()
     assert [request.serving for request in web.sent("deallocate")] == [1]
+
+
+def test_kept_vm_rebalances_nothing() -> None:
+    """Rebalancing creates a VM in an empty zone, and does not keep starting an earlier successor that is in the full one."""
+    zones = {"zones": ["1", "2", "3"]}
+    web = ScalingFleet(**scaled_pools(a=3), scaleIn=KEEP, placement=zones | {"exclude": ["2", "3"]})
+    web.edit(**scaled_pools(a=2))
+    web.until(lambda: web.deallocated)
+    web.by_hand(vm(1), TagChange({tags.REPLACES: vm(2)}))
+    web.edit(placement=zones, rebalance={"cooldownMinutes": 1}, update=quick(maxSurge=2))
+    web.run(40)
+    assert (web.sent("start"), len(web.sent("create")), web.last.converged) == ([], 1, True)
