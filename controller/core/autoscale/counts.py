@@ -165,13 +165,12 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     }
     # A scale-in is not over while VMs without their tags may come back: these would look like growth.
     untagged = len(find_unclaimed(fleet, observed, read_open_serials(fleet, observed), now))
-    return {
-        name: replace(entry, highest=entry.count)
-        if existing[name] + untagged <= entry.count
-        else entry
-        for name, entry in found.items()
-        if entry is not None
-    }
+    entries = {name: entry for name, entry in found.items() if entry is not None}
+    for name, entry in entries.items():
+        if existing[name] <= entry.count:
+            possible = min(entry.highest, existing[name] + untagged)
+            entries[name] = replace(entry, highest=max(entry.count, possible))
+    return entries
 
 
 def _newer_than_tags(observed: Observed) -> datetime | None:

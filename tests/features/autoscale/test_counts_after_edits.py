@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import manager, tags
+from providers.base import TagChange
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import NEW, SIZES, quick, template
@@ -318,3 +319,22 @@ def test_demand_above_minimum_counts() -> None:
     web.edit(pools=[scaled, pool("b", replicas=0)])
     web.run(8)
     assert (len(web.names("delete")), web.plan.awaits_approval) == (12, False)
+
+
+def test_untagged_vm_hides_no_series() -> None:
+    """One VM without its tags does not make VMs that the autoscaler removed long ago count as left."""
+    scaled = pool("a", autoscale=autoscale())
+    web = with_pools(scaled, pool("b", replicas=21))
+    web.missing = 1
+    stray = next(name for name, one in web.vms.items() if one.tags[tags.POOL] == "b")
+    web.by_hand(stray, TagChange({tags.OWNER: None}))
+    web.edit(pools=[scaled, pool("b", replicas=20)])
+    web.needs = 20
+    web.run(10)
+    web.needs = 3
+    web.run(180)
+    web.forget()
+    for replicas in (11, 2):
+        web.edit(pools=[scaled, pool("b", replicas=replicas)])
+        web.run(4)
+    assert (len(web.names("delete")), web.plan.awaits_approval) == (9, True)
