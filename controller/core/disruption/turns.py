@@ -23,7 +23,7 @@ from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reas
 from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, members, steps, versions
-from controller.core.rollout.failures import grace_period, is_left_broken
+from controller.core.rollout.failures import grace_period
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -68,9 +68,7 @@ def within_steps(
         own = (
             vm
             for vm in members.outdated(context, pool, progress)
-            if vm.name in able
-            or (_has_part_of(pool, vm) and vm.name not in skipped)
-            or is_left_broken(context, pool, vm)
+            if vm.name in able or (_has_part_of(pool, vm) and vm.name not in skipped)
         )
         ordered = in_order(context, own, lambda vm: _rank_in_step(context, vm))
         later.update(

@@ -16,7 +16,6 @@ from controller.core.model.availability import (
 )
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import created_from
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import members, outage, second_try, versions
 from controller.core.rollout.progress import MAX_COUNTED, Pause, State
@@ -69,7 +68,7 @@ def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping
     tried = second_try.tried_domains(context, pool)
     return {
         one.name: _fails_at(context, one, is_trial=domain in tried)
-        for one in _trying(context, pool, progress)
+        for one in members.updated(context, pool, progress)
         if context.health[one.name] is not Answer.YES
         and classify(one.instance, context.now) is not Phase.CREATING
         and members.is_new(one, progress)
@@ -79,25 +78,6 @@ def failing(context: PlanningContext, pool: Pool, progress: Progress) -> Mapping
             or not (is_outage or domain in suspect)
         )
     }
-
-
-def _trying(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
-    """Return the VMs that show whether the template works."""
-    old = members.outdated(context, pool, progress) if progress.state is State.ROLLING else ()
-    halted = (one for one in old if is_left_broken(context, pool, one))
-    return [*members.updated(context, pool, progress), *halted]
-
-
-def is_left_broken(context: PlanningContext, pool: Pool, member: Member) -> bool:
-    """Whether a VM is down with a part of the change in place, which is not continued."""
-    earlier, _, latest = (member.fingerprint or "").rpartition(versions.CHANGING)
-    return (
-        bool(earlier)
-        and created_from(pool.template, latest)
-        and context.health[member.name] is Answer.NO
-        and member.name not in context.disruption_records
-        and not is_excused(context, member)
-    )
 
 
 def is_excused(context: PlanningContext, member: Member) -> bool:
@@ -147,7 +127,7 @@ def after_failures(context: PlanningContext, pool: Pool, progress: Progress) -> 
     if _is_refused(context, pool, progress):
         return _stopped(context, progress)
     due = failing(context, pool, progress)
-    new = [one for one in _trying(context, pool, progress) if members.is_new(one, progress)]
+    new = [one for one in members.updated(context, pool, progress) if members.is_new(one, progress)]
     failed = [one for one in new if one.name in due and due[one.name] <= context.now]
     never_ran = _failed_creations(context, pool, progress)
     telling = _telling(context, pool, progress, [*failed, *never_ran])

@@ -6,11 +6,15 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.rollout import failures, members
+from controller.core.model.tags import created_from
+from controller.core.protection import disruption_blockers
+from controller.core.rollout import failures, members, versions
 from controller.core.rollout.progress import Pause, State
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
     from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool
 
@@ -33,9 +37,21 @@ def pause_of(progress: Progress | None) -> Blocked | None:
     return Blocked(Prevented.PAUSED, words)
 
 
+def _is_left_broken(context: PlanningContext, pool: Pool, member: Member) -> bool:
+    """Whether a VM is down, and a hold has stopped its change in place. It cannot fail the template: it may have got only a tag."""
+    earlier, _, latest = (member.fingerprint or "").rpartition(versions.CHANGING)
+    is_down = context.health[member.name] is Answer.NO
+    if not (is_down and earlier and created_from(pool.template, latest)):
+        return False
+    is_protected = disruption_blockers.protection(context, member, Action.UPDATE) is not None
+    return is_protected and not failures.is_excused(context, member)
+
+
 def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
     """Return that a new VM has started and does not serve, and when it counts as failed; None if all serve or start."""
-    for member in members.updated(context, pool, progress):
+    old = members.outdated(context, pool, progress) if progress.state is State.ROLLING else ()
+    halted = (member for member in old if _is_left_broken(context, pool, member))
+    for member in (*members.updated(context, pool, progress), *halted):
         if context.health[member.name] is Answer.YES or not members.is_new(member, progress):
             continue
         phase = classify(member.instance, context.now)

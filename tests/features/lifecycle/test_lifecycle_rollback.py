@@ -370,7 +370,7 @@ def test_edit_of_sizes_proves_nothing() -> None:
 
 
 @pytest.mark.parametrize("last_request", ["userData", "tag"])
-def test_held_vm_fails_the_template(last_request: str) -> None:
+def test_held_vm_stops_the_rollout(last_request: str) -> None:
     """New user data that breaks the first VM reaches no second one, also if the first is held before its closing tag."""
     web = RunningFleet(replicas=4, update=quick())
     web.region.add(BadTemplate(contains="mode=fast"))
@@ -379,4 +379,45 @@ def test_held_vm_fails_the_template(last_request: str) -> None:
     (first,) = web.names("userData")
     web.hold(first)
     web.run(30)
-    assert (web.names("userData"), web.rollout.state) == ([first], "RolledBack")
+    assert web.names("userData") == [first]
+    assert web.rollout.state == {"userData": "Rolling", "tag": "RolledBack"}[last_request]
+
+
+def test_opening_tag_fails_no_template() -> None:
+    """A VM that has got only the opening tag is held, and its application is stopped. That says nothing about the template."""
+    web = RunningFleet(replicas=4, update=quick(bake=10, maxUnavailable=2))
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: web.sent("tag"))
+    (first,) = web.names("tag")
+    web.hold(first)
+    web.run(6)
+    web.region.make_unhealthy(first)
+    web.run(60)
+    assert first not in web.names("userData")
+    assert "RolledBack" not in web.states
+
+
+def test_held_vm_is_named_as_obstacle() -> None:
+    """A step that waits for a VM which was held during its change, and is down, says that it is stuck because of it."""
+    update = quick(maxUnavailable=2, steps=[{"members": 6, "bakeMinutes": 2}])
+    web = RunningFleet(replicas=8, update=update)
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: len(web.sent("userData")) == 6)
+    last = web.names("userData")[-1]
+    web.hold(last)
+    web.region.make_unhealthy(last)
+    web.run(120)
+    assert (web.rollout.stuck, last in web.rollout.waits) == (True, True)
+
+
+def test_held_vm_stops_its_step() -> None:
+    """While the held VM is down with the new user data, no other VM of its step gets them."""
+    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 3, "bakeMinutes": 2}]))
+    web.missing = 3
+    web.region.add(BadTemplate(contains="mode=fast"))
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: web.sent("userData"))
+    first = web.names("userData")
+    web.hold(*first)
+    web.run(30)
+    assert web.names("userData") == first

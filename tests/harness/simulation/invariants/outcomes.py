@@ -23,6 +23,7 @@ from tests.harness.simulation.invariants.counts import wrong_count
 from tests.harness.simulation.moments import (
     REGULAR_PRICE,
     domain_of,
+    is_being_updated,
     least_cost,
     pool_of,
     protected_by,
@@ -265,9 +266,13 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     restarted = {name for name in members if (serial_of(name) or 0) < progress.oldest}
     trying = members.keys() - it.outdated - world.checker.adopted - restarted
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
+    # A VM whose change in place a hold has stopped halfway does not show whether the whole template works.
+    halted = {
+        name for name in trying & (it.now.held | it.protected) if is_being_updated(members[name])
+    }
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
-        for name in trying - world.checker.without_extensions - it.left_by_people
+        for name in trying - world.checker.without_extensions - it.left_by_people - halted
     )
     has_way_back = progress.good != progress.target and not world.may_lack_templates
     others_work = it.now.members.keys() - trying <= it.now.proven
@@ -431,7 +436,9 @@ def claims_stall(report: PassReport) -> bool:
     lacks_place = memory.half_open and stalled.reason in _WITHOUT_PLACE
     has_failed = memory.unavailable or is_trying or lacks_place or memory.failed_requests
     awaits_retry = has_failed or _has_failed_read(report) or stalled.reason == Prevented.NO_PROGRESS
-    return stalled.status is ConditionStatus.TRUE and not awaits_retry
+    # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
+    awaits_job = "the drain is overdue: it is busy" in stalled.message
+    return stalled.status is ConditionStatus.TRUE and not (awaits_retry or awaits_job)
 
 
 def _tries_to_create(plan: Plan) -> bool:
@@ -450,10 +457,8 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
     assert stall.plan is not None
     assert stall.observed is not None
-    said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
-    # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
-    awaits_job = "the drain is overdue: it is busy" in said.message
-    if stall.plan.desired == len(done.now.members) and not awaits_job:
+    if stall.plan.desired == len(done.now.members):
+        said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
