@@ -408,10 +408,10 @@ class DisruptionChecker(InvariantChecker):
             }
             beside = {vm.name for at, vm in own if vm.name in at.roles}
             # A VM that was created for another purpose may stand in for one of a lost zone, without the tag of a substitute.
-            scenario = self.world.region.scenario
-            lost = {vm.name for at, vm in own if zone_is_down(scenario, vm.zone, at.at)}
+            growing = own if fleet.grows_after_zone_loss else ()
+            lost = {vm.name for at, vm in growing if self._is_in_lost_zone(vm, at)}
             tagged = {vm.name for _, vm in own if tags.SUBSTITUTE_FOR in vm.tags}
-            beside |= max(tagged, lost, key=len) if fleet.grows_after_zone_loss else tagged
+            beside |= max(tagged, lost, key=len)
             # A slot that is wanted gets its VM also while the scale-in of higher ones has to wait.
             beside |= {vm.name for _, vm in own if slot_number(vm) > pool.replicas}
             surge = min(len(marked), max(is_migrating, limits_of(fleet, pool).surge))
@@ -421,6 +421,15 @@ class DisruptionChecker(InvariantChecker):
                 more += max(_room_for_moves(fleet, pool, at) for at in moments[:-1])
             found[first_name(pool.name)] = pool.replicas + surge + more
         return found
+
+    def _is_in_lost_zone(self, vm: InstanceRecord, at: Moment) -> bool:
+        """Whether its zone is down, or it has stopped working with at least one other VM and half of all there."""
+        if vm.name in at.healthy:
+            return False
+        peers = {name for name, other in at.vms.items() if other.zone == vm.zone}
+        down = (peers - at.healthy) & self.began_to_work.keys()
+        is_suspect = vm.name in down and len(down) >= max(2, len(peers) / 2)
+        return is_suspect or zone_is_down(self.world.region.scenario, vm.zone, at.at)
 
     def sending(self, process: Process, change: Change) -> None:
         """Check a change, for each VM that it disrupts."""
