@@ -54,9 +54,22 @@ def plan_backups(work: Work) -> None:
             work.finished.add(name.lower())
     if not fleet.absent:
         serials = {serial_of(one) or 0 for one in missing}
-        kept = {} if len(vaults) == len(known) else since
+        is_complete = len(vaults) == len(known)
+        kept = {} if is_complete else since
         times = kept | {one: since.get(one, tag_values.next_minute(work.now)) for one in serials}
-        work.records[tags.BACKUP_MISSING] = records.format_missing(times)
+        names = _earlier_names(work, vaults.values())
+        if not (is_complete and work.observed.serials):
+            names |= records.earlier_names(work.observed)
+        work.records[tags.BACKUP_MISSING] = records.format_missing(times, names)
+
+
+def _earlier_names(work: Work, vaults: Iterable[Vault]) -> set[str]:
+    """Return the earlier names of a renamed fleet with which the name of a VM, or of a deleted one with backups, begins."""
+    fleet, observed = work.fleet, work.observed
+    items = (item for vault in vaults for item in active(vault))
+    own = (vm.name for vm in observed.managed if not vm.adopted and serial_of(vm.name))
+    names = {name.rpartition("-")[0] for name in (*own, *without_member(fleet, observed, items))}
+    return names - {fleet.vm_prefix}
 
 
 def without_member(fleet: Fleet, observed: Observed, items: Iterable[BackupItem]) -> list[str]:
@@ -64,7 +77,8 @@ def without_member(fleet: Fleet, observed: Observed, items: Iterable[BackupItem]
     found = observed.scale_set.tags if observed.scale_set else {}
     if observed.serials is None and (observed.exists or not fleet.absent):
         return []
-    prefixes = "|".join(map(re.escape, {fleet.vm_prefix, tags.vm_prefix(fleet, found)}))
+    given_out = {fleet.vm_prefix, tags.vm_prefix(fleet, found), *records.earlier_names(observed)}
+    prefixes = "|".join(map(re.escape, given_out))
     pattern = re.escape(fleet.ref.instance_id("")) + rf"((?:{prefixes})-[0-9]{{6,8}})"
     present = {one.name.lower() for one in observed.members}
     names = (re.fullmatch(pattern, one.vm, re.IGNORECASE) for one in items)

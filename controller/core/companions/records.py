@@ -2,7 +2,8 @@
 
 ``evenkeel-companions`` lists each rule and vault before its first use, and until nothing is left to remove or stop in it:
 ``r:SUBSCRIPTION/GROUP/NAME`` or ``v:…``, without the subscription if it is that of the fleet.
-``evenkeel-backup-missing`` says since when VMs with backups have not existed: ``TIME:3,7-9``.
+``evenkeel-backup-missing`` says since when VMs with backups have not existed: ``TIME:3,7-9``. ``=web`` is an earlier name of the
+fleet, with which the names of such VMs may begin.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 _KINDS = {"r": RULES, "v": VAULTS}
 _ENTRY = re.compile(r"([rv]):(?:([^/]+)/)?([^/]+)/([^/]+)")
+_MAX_NAMES = 2
 _GROUP = re.compile(rf"({tag_values.TIME}):([\d,-]+)")
 
 
@@ -90,9 +92,15 @@ def missing_since(observed: Observed, now: datetime) -> dict[int, datetime]:
     }
 
 
-def format_missing(since: Mapping[int, datetime]) -> str:
-    """Format these times, the oldest first. Those that do not fit into one tag are recorded when there is room."""
-    text = ""
+def earlier_names(observed: Observed) -> set[str]:
+    """Return the recorded names that the fleet had when it created VMs which may still be backed up."""
+    words = tag_values.read(observed, BACKUP_MISSING).split()
+    return {word[1:] for word in words if word.startswith("=")}
+
+
+def format_missing(since: Mapping[int, datetime], names: Iterable[str] = ()) -> str:
+    """Format earlier names and these times, the oldest first. Those that do not fit into one tag are recorded when there is room."""
+    text = " ".join(f"={name}" for name in sorted(names)[:_MAX_NAMES])
     for moment in sorted(set(since.values())):
         head = f"{text} {tag_values.format_time(moment)}:"
         serials = (serial for serial, one in since.items() if one == moment)

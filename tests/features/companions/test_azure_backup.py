@@ -15,7 +15,7 @@ from providers.operations import SingleDelete
 from providers.simulated import backup
 from providers.simulated.provider import SimulatedProvider
 from tests.features.companions.companion_fleet import ARM_FIRST, BACKUP, BOTH, VAULT, CompanionFleet
-from tests.harness.running_fleet import vm
+from tests.harness.running_fleet import NEW, quick, vm
 from tests.providers.region_setup import a_request
 
 pytestmark = pytest.mark.slow
@@ -233,3 +233,13 @@ def test_frozen_fleet_only_protects() -> None:
     assert fleet.backups() == DAILY | {vm(4): "daily"}
     fleet.edit()
     fleet.until(lambda: fleet.backups()[vm(1)] != "daily", 60)
+
+
+def test_renamed_fleet_stops_earlier_backups() -> None:
+    """After a rename, the backups of deleted VMs with the earlier name are stopped, also when none of these is left."""
+    fleet = CompanionFleet(SimulatedProvider, backup=BACKUP, update=quick(0))
+    fleet.metadata["name"] = "shop"
+    fleet.edit(NEW, azure=fleet.spec["azure"] | {"scaleSet": "web"})
+    fleet.run(90)
+    stopped = {name for name, state in fleet.backups().items() if state == "ProtectionStopped"}
+    assert (stopped, "evenkeel-backup-missing" in fleet.tags) == (DAILY.keys(), False)
