@@ -13,7 +13,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.availability import Phase, classify
 from controller.core.model.companions import CompanionStep
 from controller.core.model.phrases import some
-from controller.core.model.serials import serial_of
+from controller.core.model.serials import member_name, serial_of
 from controller.core.protection import suspension
 from controller.spec.values import Process
 from providers.companions import VAULTS, Protect, Protection, StopProtection, parent_of
@@ -57,27 +57,38 @@ def plan_backups(work: Work) -> None:
         is_complete = len(vaults) == len(known)
         kept = {} if is_complete else since
         times = kept | {one: since.get(one, tag_values.next_minute(work.now)) for one in serials}
-        names = _earlier_names(work, vaults.values())
-        if not (is_complete and work.observed.serials):
-            names |= records.earlier_names(work.observed)
+        names = _earlier_names(work, vaults.values(), is_complete=is_complete)
         work.records[tags.BACKUP_MISSING] = records.format_missing(times, names)
 
 
-def _earlier_names(work: Work, vaults: Iterable[Vault]) -> set[str]:
-    """Return the earlier names of a renamed fleet with which the name of a VM, or of a deleted one with backups, begins."""
+def _earlier_names(work: Work, vaults: Iterable[Vault], *, is_complete: bool) -> set[str]:
+    """Return the VMs with an earlier name of a renamed fleet that exist, or may have backups."""
     fleet, observed = work.fleet, work.observed
     items = (item for vault in vaults for item in active(vault))
-    own = (vm.name for vm in observed.managed if not vm.adopted and serial_of(vm.name))
-    names = {name.rpartition("-")[0] for name in (*own, *without_member(fleet, observed, items))}
-    return names - {fleet.vm_prefix}
+    own = (vm.name.lower() for vm in observed.managed if not vm.adopted and serial_of(vm.name))
+    names = {*own, *without_member(fleet, observed, items)}
+    if not (is_complete and observed.serials):
+        names.update(
+            member_name(name, last) for name, last in _given_out(fleet, observed).items() if last
+        )
+    return {name for name in names if name.rpartition("-")[0] != fleet.vm_prefix}
+
+
+def _given_out(fleet: Fleet, observed: Observed) -> dict[str, int]:
+    """Return the last serial number under each name of the fleet. Another fleet may have taken over an earlier name."""
+    found = observed.scale_set.tags if observed.scale_set else {}
+    last = observed.serials.next - 1 if observed.serials else 0
+    earlier = {
+        one.rpartition("-")[0]: serial_of(one) or 0 for one in records.earlier_names(observed)
+    }
+    return earlier | dict.fromkeys((fleet.vm_prefix, tags.vm_prefix(fleet, found)), last)
 
 
 def without_member(fleet: Fleet, observed: Observed, items: Iterable[BackupItem]) -> list[str]:
     """Return the VMs of these items that have a name which this scale set has given out, and are not in it."""
-    found = observed.scale_set.tags if observed.scale_set else {}
     if observed.serials is None and (observed.exists or not fleet.absent):
         return []
-    given_out = {fleet.vm_prefix, tags.vm_prefix(fleet, found), *records.earlier_names(observed)}
+    given_out = _given_out(fleet, observed)
     prefixes = "|".join(map(re.escape, given_out))
     pattern = re.escape(fleet.ref.instance_id("")) + rf"((?:{prefixes})-[0-9]{{6,8}})"
     present = {one.name.lower() for one in observed.members}
@@ -85,7 +96,8 @@ def without_member(fleet: Fleet, observed: Observed, items: Iterable[BackupItem]
     return sorted(
         name
         for name in {one[1].lower() for one in names if one} - present
-        if observed.serials is None or (serial_of(name) or 0) < observed.serials.next
+        if observed.serials is None
+        or (serial_of(name) or 0) <= given_out.get(name.rpartition("-")[0], 0)
     )
 
 

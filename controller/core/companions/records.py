@@ -2,8 +2,8 @@
 
 ``evenkeel-companions`` lists each rule and vault before its first use, and until nothing is left to remove or stop in it:
 ``r:SUBSCRIPTION/GROUP/NAME`` or ``v:…``, without the subscription if it is that of the fleet.
-``evenkeel-backup-missing`` says since when VMs with backups have not existed: ``TIME:3,7-9``. ``=web`` is an earlier name of the
-fleet, with which the names of such VMs may begin.
+``evenkeel-backup-missing`` says since when VMs with backups have not existed: ``TIME:3,7-9``. ``=web-000007`` is the last VM
+with an earlier name of the fleet that exists or has backups.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import re
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
-from controller.core.model.serials import format_ranges, parse_ranges
+from controller.core.model.serials import format_ranges, parse_ranges, serial_of
 from controller.core.model.tags import BACKUP_MISSING, COMPANIONS, VALUE_LIMIT
 from providers.companions import RULES, VAULTS, Associate, Protect, is_id_of, parent_of
 
@@ -93,14 +93,17 @@ def missing_since(observed: Observed, now: datetime) -> dict[int, datetime]:
 
 
 def earlier_names(observed: Observed) -> set[str]:
-    """Return the recorded names that the fleet had when it created VMs which may still be backed up."""
+    """Return the last VM that may still be backed up for each earlier name of the fleet."""
     words = tag_values.read(observed, BACKUP_MISSING).split()
     return {word[1:] for word in words if word.startswith("=")}
 
 
 def format_missing(since: Mapping[int, datetime], names: Iterable[str] = ()) -> str:
     """Format earlier names and these times, the oldest first. Those that do not fit into one tag are recorded when there is room."""
-    text = " ".join(f"={name}" for name in sorted(names)[:_MAX_NAMES])
+    last = {
+        name.rpartition("-")[0]: name for name in sorted(names, key=lambda one: serial_of(one) or 0)
+    }
+    text = " ".join(f"={name}" for name in sorted(last.values())[:_MAX_NAMES])
     for moment in sorted(set(since.values())):
         head = f"{text} {tag_values.format_time(moment)}:"
         serials = (serial for serial, one in since.items() if one == moment)

@@ -235,11 +235,46 @@ def test_frozen_fleet_only_protects() -> None:
     fleet.until(lambda: fleet.backups()[vm(1)] != "daily", 60)
 
 
+def rename(fleet: CompanionFleet, image: str | None = None, **spec: Any) -> None:
+    """Call the fleet ``shop``. It keeps its scale set."""
+    fleet.metadata["name"] = "shop"
+    fleet.edit(image, azure=fleet.spec["azure"] | {"scaleSet": "web"}, **spec)
+
+
 def test_renamed_fleet_stops_earlier_backups() -> None:
     """After a rename, the backups of deleted VMs with the earlier name are stopped, also when none of these is left."""
     fleet = CompanionFleet(SimulatedProvider, backup=BACKUP, update=quick(0))
-    fleet.metadata["name"] = "shop"
-    fleet.edit(NEW, azure=fleet.spec["azure"] | {"scaleSet": "web"})
+    rename(fleet, NEW)
     fleet.run(90)
     stopped = {name for name, state in fleet.backups().items() if state == "ProtectionStopped"}
     assert (stopped, "evenkeel-backup-missing" in fleet.tags) == (DAILY.keys(), False)
+
+
+def test_next_owner_of_name_keeps_backups() -> None:
+    """A VM of others with the earlier name of the fleet, and a number that it never gave out under it, is not the fleet's."""
+    fleet = CompanionFleet(backup=BACKUP, update=quick(0))
+    rename(fleet, NEW)
+    fleet.run(20)
+    outside = replace(fleet.fleet.ref, name="")
+    fleet.region.create_standalone(outside, a_request(vm(5)))
+    protect(fleet, vm(5), "yearly")
+    fleet.run(90)
+    is_recorded = "evenkeel-backup-missing" in fleet.tags
+    fleet.region.delete_one(outside, vm(5))
+    fleet.run(70)
+    assert (fleet.backups()[vm(5)], is_recorded) == ("yearly", False)
+
+
+def test_rename_while_vault_is_unread() -> None:
+    """The earlier name is recorded also if no VM has it and the vault cannot be read in that pass."""
+    fleet = CompanionFleet(backup=BACKUP, replicas=1)
+    fleet.missing = 1
+    fleet.edit(replicas=0)
+    fleet.run(10)
+    fleet.fail("unavailable")
+    fleet.new_process()
+    rename(fleet, replicas=1)
+    fleet.run(5)
+    fleet.fail(None)
+    fleet.run(90)
+    assert fleet.backups()[vm(1)] == "ProtectionStopped"
