@@ -423,12 +423,14 @@ class DisruptionChecker(InvariantChecker):
         return found
 
     def _is_in_lost_zone(self, vm: InstanceRecord, at: Moment) -> bool:
-        """Whether its zone is down, or it has stopped working with at least one other VM and half of all there."""
+        """Whether its zone is down, or it has broken by itself in the only zone where two VMs and half of all have."""
         if vm.name in at.healthy:
             return False
-        peers = {name for name, other in at.vms.items() if other.zone == vm.zone}
-        down = (peers - at.healthy) & self.began_to_work.keys()
-        is_suspect = vm.name in down and len(down) >= max(2, len(peers) / 2)
+        broken = (at.vms.keys() - at.healthy) & self._broke
+        every = Counter(other.zone for other in at.vms.values())
+        down = Counter(at.vms[name].zone for name in broken)
+        failing = [zone for zone, count in down.items() if count >= max(2, every[zone] / 2)]
+        is_suspect = vm.name in broken and failing == [vm.zone]
         return is_suspect or zone_is_down(self.world.region.scenario, vm.zone, at.at)
 
     def sending(self, process: Process, change: Change) -> None:
