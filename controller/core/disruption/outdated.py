@@ -75,7 +75,9 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         found = Candidate(member, Reason.DRIFTED, its_why, action, is_scheduled=is_scheduled)
         if is_never and action is Action.REPLACE:
             found = found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
-        if common:
+        # Only the end of its change shows whether the template has broken a VM.
+        is_awaited = common and common[0].reason is Prevented.NOT_SERVING
+        if common and not (is_awaited and members.is_half_changed(member)):
             found = found.hindered(common[0], common[1], needs_person=common[2])
         elif skipped.get(member.name) is steps.AFTER_THE_OTHERS:
             found = found.hindered(steps.AFTER_THE_OTHERS, Effect.HALTS)

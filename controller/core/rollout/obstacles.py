@@ -7,10 +7,8 @@ from typing import TYPE_CHECKING
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import created_from
-from controller.core.protection import disruption_blockers
 from controller.core.rollout import failures, members, versions
 from controller.core.rollout.progress import Pause, State
-from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
@@ -38,13 +36,11 @@ def pause_of(progress: Progress | None) -> Blocked | None:
 
 
 def _is_left_broken(context: PlanningContext, pool: Pool, member: Member) -> bool:
-    """Whether a VM is down, and a hold has stopped its change in place. It cannot fail the template: it may have got only a tag."""
+    """Whether a VM is down, and its change in place has not ended. It cannot fail the template: it may have got only a tag."""
     earlier, _, latest = (member.fingerprint or "").rpartition(versions.CHANGING)
     is_down = context.health[member.name] is Answer.NO
-    if not (is_down and earlier and created_from(pool.template, latest)):
-        return False
-    is_protected = disruption_blockers.protection(context, member, Action.UPDATE) is not None
-    return is_protected and not failures.is_excused(context, member)
+    has_part = bool(earlier) and created_from(pool.template, latest)
+    return is_down and has_part and not failures.is_excused(context, member)
 
 
 def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blocked | None:
@@ -58,7 +54,8 @@ def not_serving(context: PlanningContext, pool: Pool, progress: Progress) -> Blo
         is_deallocated = phase is Phase.STOPPED and failures.is_excused(context, member)
         if phase not in {Phase.CREATING, Phase.RUNNING} and not is_deallocated:
             which = "earlier" if progress.state is State.ROLLED_BACK else "new"
-            words = f"{member.name} has the {which} template and does not serve"
+            has = "is being changed to" if members.is_half_changed(member) else "has"
+            words = f"{member.name} {has} the {which} template and does not serve"
             until = failures.failing(context, pool, progress).get(member.name)
             return Blocked(Prevented.NOT_SERVING, words, until=until)
     return None

@@ -394,6 +394,7 @@ def test_opening_tag_fails_no_template() -> None:
     web.region.make_unhealthy(first)
     web.run(60)
     assert first not in web.names("userData")
+    assert f"{first} is being changed to the new template" in web.rollout.waits
     assert "RolledBack" not in web.states
 
 
@@ -421,3 +422,20 @@ def test_held_vm_stops_its_step() -> None:
     web.hold(*first)
     web.run(30)
     assert web.names("userData") == first
+
+
+def test_ended_hold_breaks_no_other_vm() -> None:
+    """When the hold ends on a VM that is down with the new user data, no other VM gets them."""
+    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 3, "bakeMinutes": 2}]))
+    web.missing = 3
+    web.region.add(BadTemplate(contains="mode=fast"))
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: web.sent("userData"))
+    first = web.names("userData")
+    web.hold(*first)
+    web.run(10)
+    web.edit(update=web.spec["update"] | {"maxUnavailable": 2})
+    web.run(10)
+    web.hold(*first, value=None)
+    web.run(30)
+    assert (set(web.names("userData")), web.rollout.state) == (set(first), "RolledBack")
