@@ -65,9 +65,19 @@ def is_no_better(context: PlanningContext, pool: Pool, successor: Member) -> boo
     replacing, cell = context.decisions.replacing, spread.cell_of(context.topology, successor)
     marked = [vm for vm in members.active(context, pool) if vm.name in replacing]
     return bool(marked) and all(
-        replacing[vm.name] in REASONS and not _suits(context, vm, replacing[vm.name], cell)
+        replacing[vm.name] in REASONS and not _improves(context, vm, replacing[vm.name], cell)
         for vm in marked
     )
+
+
+def _improves(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
+    """Whether a marked VM would be deleted once a VM runs in this cell. The spread of the fleet counts after that of its pool."""
+    if reason is Reason.SPOT_RETURN or _is_outside(context, member):
+        return _suits(context, member, reason, cell)
+    own, every = _spreads(context, context.pools[member.name])
+    move = Counter([cell.domain])
+    move.subtract(context.domains([member]))
+    return _unevenness(context, own + move, every + move) < _unevenness(context, own, every)
 
 
 @once_per_context
