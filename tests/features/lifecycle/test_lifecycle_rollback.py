@@ -412,7 +412,7 @@ def test_held_vm_is_named_as_obstacle() -> None:
 
 
 def test_held_vm_stops_its_step() -> None:
-    """While the held VM is down with the new user data, no other VM of its step gets them."""
+    """While a VM is down with the new user data, no other VM of its step gets them, during its hold or after it."""
     web = RunningFleet(replicas=6, update=quick(steps=[{"members": 3, "bakeMinutes": 2}]))
     web.missing = 3
     web.region.add(BadTemplate(contains="mode=fast"))
@@ -422,18 +422,6 @@ def test_held_vm_stops_its_step() -> None:
     web.hold(*first)
     web.run(30)
     assert web.names("userData") == first
-
-
-def test_ended_hold_breaks_no_other_vm() -> None:
-    """When the hold ends on a VM that is down with the new user data, no other VM gets them."""
-    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 3, "bakeMinutes": 2}]))
-    web.missing = 3
-    web.region.add(BadTemplate(contains="mode=fast"))
-    web.edit(template=template(userData={"inline": "mode=fast"}))
-    web.until(lambda: web.sent("userData"))
-    first = web.names("userData")
-    web.hold(*first)
-    web.run(10)
     web.edit(update=web.spec["update"] | {"maxUnavailable": 2})
     web.run(10)
     web.hold(*first, value=None)
