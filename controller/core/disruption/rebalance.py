@@ -65,19 +65,9 @@ def is_no_better(context: PlanningContext, pool: Pool, successor: Member) -> boo
     replacing, cell = context.decisions.replacing, spread.cell_of(context.topology, successor)
     marked = [vm for vm in members.active(context, pool) if vm.name in replacing]
     return bool(marked) and all(
-        replacing[vm.name] in REASONS and not _improves(context, vm, replacing[vm.name], cell)
+        replacing[vm.name] in REASONS and not _suits(context, vm, replacing[vm.name], cell)
         for vm in marked
     )
-
-
-def _improves(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
-    """Whether a marked VM would be deleted once a VM runs in this cell. The spread of the fleet counts after that of its pool."""
-    if reason is Reason.SPOT_RETURN or _is_outside(context, member):
-        return _suits(context, member, reason, cell)
-    own, every = _spreads(context, context.pools[member.name])
-    move = Counter([cell.domain])
-    move.subtract(context.domains([member]))
-    return _unevenness(context, own + move, every + move) < _unevenness(context, own, every)
 
 
 @once_per_context
@@ -143,9 +133,7 @@ def _is_surplus(
         return False
     own, every = context.domains(present), _spreads(context, pool)[1] - context.domains(earlier)
     old, new = context.domains([member]), context.domains([substitute])
-    return _unevenness(context, own - old, every - old) < _unevenness(
-        context, own - new, every - new
-    )
+    return _evens_out(context, (own - new, every - new), old, new)
 
 
 def _new(context: PlanningContext, pool: Pool) -> Sequence[Candidate]:
@@ -229,21 +217,25 @@ def _too_many(context: PlanningContext, pool: Pool, movable: Sequence[Member]) -
     while left and max(_skew(context, own), _skew(context, every)) > limit:
         member = max(left, key=lambda one: load(context.topology.domain_of(one)))
         source, target = context.topology.domain_of(member), min(layout.eligible, key=load)
-        move = Counter({target: 1})
-        move[source] -= 1
-        if _unevenness(context, own + move, every + move) >= _unevenness(context, own, every):
+        old, new = Counter([source]), Counter([target])
+        if not _evens_out(context, (own, every), old, new):
             return
-        own, every = own + move, every + move
+        own, every = own + new - old, every + new - old
         left.remove(member)
         yield member
 
 
-def _unevenness(context: PlanningContext, *counts: Counter[str]) -> tuple[int, ...]:
-    """Return a measure for the pool and for the fleet that is lowest for an even spread."""
+def _evens_out(
+    context: PlanningContext, spreads: Sequence[Counter[str]], old: Counter[str], new: Counter[str]
+) -> bool:
+    """Whether moving VMs from the ``old`` domains to the ``new`` ones makes the pool more even, or else the fleet."""
     layout = _layout(context)
-    return tuple(
-        sum(one[name] ** 2 * layout.load_per_vm(name) for name in layout.eligible) for one in counts
-    )
+
+    def unevenness(counts: Counter[str]) -> int:
+        return sum(counts[name] ** 2 * layout.load_per_vm(name) for name in layout.eligible)
+
+    before = [unevenness(counts) for counts in spreads]
+    return [unevenness(counts + new - old) for counts in spreads] < before
 
 
 def _regular_surplus(
@@ -298,22 +290,17 @@ def _is_better(
         return False
     if reason is Reason.SPOT_RETURN:
         return all(cell.priority is Priority.SPOT for cell in cells)
-    move = Counter(cell.domain for cell in cells)
-    move.subtract(context.domains(chosen))
-    own, every = _spreads(context, pool)
     regular = sum(one.instance.priority is Priority.REGULAR for one in chosen)
     lacking = max(0, -_regular_excess(pool, members.active(context, pool)))
     if sum(cell.priority is Priority.REGULAR for cell in cells) > regular + lacking:
         return False
     if all(_is_outside(context, one) for one in chosen):
         return True
-    is_elsewhere = not {cell.domain for cell in cells} & set(context.domains(chosen))
-    is_no_worse = all(_skew(context, one + move) <= _skew(context, one) for one in (own, every))
-    return (
-        is_elsewhere
-        and is_no_worse
-        and _unevenness(context, own + move, every + move) < _unevenness(context, own, every)
-    )
+    old, new = context.domains(chosen), Counter(cell.domain for cell in cells)
+    spreads = _spreads(context, pool)
+    is_elsewhere = not old & new
+    is_no_worse = all(_skew(context, one + new - old) <= _skew(context, one) for one in spreads)
+    return is_elsewhere and is_no_worse and _evens_out(context, spreads, old, new)
 
 
 def _regular_excess(pool: Pool, vms: Sequence[Member]) -> int:
@@ -323,15 +310,13 @@ def _regular_excess(pool: Pool, vms: Sequence[Member]) -> int:
 
 
 def _suits(context: PlanningContext, member: Member, reason: Reason, cell: Cell) -> bool:
-    """Whether a new VM in a cell is what the reason of a record requires."""
+    """Whether a marked VM would be deleted once a VM runs in this cell."""
     if reason is Reason.SPOT_RETURN:
         return cell.priority is Priority.SPOT and _is_surplus(context, member, reason, ())
     if _is_outside(context, member):
         return True
-    own, _ = _spreads(context, context.pools[member.name])
-    domain, load = context.topology.domain_of(member), _layout(context).load_per_vm
-    is_emptier = (own[cell.domain] + 1) * load(cell.domain) <= own[domain] * load(domain)
-    return is_emptier and cell.domain != domain
+    spreads = _spreads(context, context.pools[member.name])
+    return _evens_out(context, spreads, context.domains([member]), Counter([cell.domain]))
 
 
 def _trial(context: PlanningContext, pool: Pool, chosen: Sequence[Member]) -> list[Cell]:
