@@ -85,7 +85,8 @@ def shortage(context: PlanningContext) -> Blocked | None:
 
     No old VM could then be deleted, and a surge would stay for good.
     """
-    found = allowance(context, context.by_phase.active)
+    active = context.by_phase.active
+    found = allowance(context, active)
     terms, after = found.terms, found.kept + _refilled(context, found)
     for pool in context.fleet.pools:
         present = Counter(one.vm.priority for one in _of_pool(after, pool.name).elements())
@@ -93,10 +94,10 @@ def shortage(context: PlanningContext) -> Blocked | None:
         for priority, count in missing.items():
             kinds = (new_vm(pool, size.name, priority) for size in pool.sizes)
             after += Counter({min(kinds, key=terms.by_price): count})
-    # A substitute may take the place of a missing VM, which does not make that one allowed.
-    is_more = (
-        terms.costs_more(found.allowed, after) or after.total() > _fleet(context).recorded.total()
-    )
+    # A substitute may take the place of a missing VM, which does not make that one allowed. The record may lack a VM that has just joined.
+    staying = sum(vm.owned and vm.name not in context.disruption_records for vm in active)
+    places = max(_fleet(context).recorded.total(), staying)
+    is_more = terms.costs_more(found.allowed, after) or after.total() > places
     excess = terms.excess(after) if is_more else ""
     words = f"the fleet is below its replicas, and with all of them {excess}"
     return Blocked(Prevented.COST_LIMIT, words) if excess else None

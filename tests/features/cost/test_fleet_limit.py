@@ -366,6 +366,15 @@ def test_failed_adoption_leaves_no_room() -> None:
     assert web.tags[tags.COST].endswith("=4")
 
 
+def test_adoption_does_not_stall_rollout() -> None:
+    """The VM that a fleet at its limit has just adopted is not taken for a missing one, so the rollout is never stalled."""
+    web = PricedFleet(3, **WAYS["delete-first"])
+    create_by_hand(web, "anna", "1", {})
+    web.edit(NEW, replicas=4, adopt=["anna"])
+    web.until(lambda: web.stalled or web.sent("delete"))
+    assert not web.stalled
+
+
 def test_frozen_surplus_keeps_its_money() -> None:
     """A frozen fleet deletes nothing, so a pool does not grow with the money of the VMs that an edit takes from another."""
     spec = pools(a=3, b=0)
