@@ -197,10 +197,11 @@ def waves_keep_their_order(
     earlier = with_latest_image(earlier, lambda _: world.events.latest_image)
     is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)
     in_use = {image_on(vm) for vm in moments[0].vms.values()}
-    # The first template of a pool is no edit, and waits for nothing. Only VMs show that a pool was renamed.
+    # The first template that a scale set records for a pool is no edit, and waits for nothing. Only VMs show that a pool was renamed.
     name = request.tags.get(tags.POOL, "")
     with_vms = {first_name(vm.tags.get(tags.POOL, "")) for vm in moments[0].vms.values()}
-    names = {name, first_name(name)} if first_name(name) in with_vms else {name}
+    on_record = {pool.name for pool in fleet.pools if moments[0].rollout(pool)} & {name}
+    names = {name, first_name(name)} if first_name(name) in with_vms else on_record
     pools = (pool for spec in world.specs_of(change.ref) for pool in spec.pools)
     is_edit = any(version_in(pool).image != image[1] for pool in pools if pool.name in names)
     is_new = is_edit and in_use and image not in in_use
