@@ -226,7 +226,11 @@ def _in_hand(plan: Plan) -> set[str]:
         is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
         return _is_automatic(work) and not (is_later and work.pool in stopped)
 
-    delayed = {one.instance for one in plan.obstacles if one.instance and one.reason in SELF_ENDING}
+    def is_delay(wait: Blocked) -> bool:
+        awaits_first_value = wait.reason is Prevented.IDLE_UNKNOWN and wait.until is not None
+        return wait.reason in SELF_ENDING or awaits_first_value
+
+    delayed = {one.instance for one in plan.obstacles if one.instance and is_delay(one)}
     return delayed | {work.instance for work in plan.disruptions if is_in_hand(work)}
 
 

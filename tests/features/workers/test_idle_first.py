@@ -16,6 +16,8 @@ from controller.core.requeue.schedule import backoff_seconds
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.disruption_rows import changed_in_place, disruption_rows
 from providers.base import PowerOperation
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.harness.running_fleet import quick, vm
 from tests.harness.scaling_fleet import autoscale
 from tests.harness.thorough import one_in
@@ -123,6 +125,21 @@ def test_unknown_is_not_idle(fault: str, words: str) -> None:
     assert (web.requests, web.stalled) == ([], "IdleUnknown")
     assert words in web.said
     assert re.search(r"^web-\d+: it may be busy", web.said, re.MULTILINE)
+
+
+def test_slow_creation_gets_time_to_report() -> None:
+    """A surplus VM whose creation has timed out stalls its fleet only if the metric still lacks it some minutes later."""
+    web = WorkerFleet()
+    web.scenario(creations=(CreationFault(CreationOutcome.OS_TIMED_OUT),))
+    web.jobs[vm(4)] = None
+    web.edit(replicas=4)
+    web.run(5)
+    web.edit(replicas=0)
+    web.until(lambda: web.vms[vm(4)].life.phase is Phase.DEGRADED)
+    web.one_pass()
+    assert not web.stalled
+    web.run(8)
+    assert (list(web.vms), web.stalled) == ([vm(4)], "IdleUnknown")
 
 
 def test_values_from_before_the_closing() -> None:
