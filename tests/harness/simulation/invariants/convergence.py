@@ -73,7 +73,7 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
             changed = pool is None or any(
                 repository.template_changed(pool, part) for part in fingerprints
             )
-            is_moved = one.instance.lower() in truth.moved | truth.adopted
+            is_moved = one.instance.lower() in truth.moved.keys() | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"
 

@@ -41,6 +41,7 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
         for one in peers
         if not is_off(one)
         and pools_of[one.name] <= 1
+        and not _joined_meanwhile(truth, one, change)
         and one.name.lower() not in truth.ignored_deletions
         and one.name.lower() not in truth.by_people
         and truth.is_of_this_set(one.name.lower())
@@ -57,6 +58,13 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
         truth.world.report(
             "I1", f"{change.names[0]} is VM {active} of {change.ref.name}: {wanted} wanted"
         )
+
+
+def _joined_meanwhile(truth: GroundTruth, vm: InstanceRecord, creation: Change) -> bool:
+    """Whether a later edit has moved a VM into the pool while the request was on its way. It cannot be withdrawn."""
+    latest = truth.world.spec_of(creation.ref)
+    is_edited = latest is not None and latest.spec_digest != creation.intent.fleet.spec_digest
+    return is_edited and truth.moved.get(vm.name.lower(), 0.0) > creation.fenced_at
 
 
 def _may_join(vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change) -> bool:
