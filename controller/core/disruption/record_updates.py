@@ -228,13 +228,23 @@ def _end_others(outcomes: Outcomes) -> None:
         (*context.by_phase.active, *context.by_phase.outside) if context.disruption_records else ()
     ):
         record = present_records(context).get(member.name)
-        if record and record.reason is Reason.ASKED and member.name not in context.pools:
-            # Its pool may only be lost in a merge.
-            outcomes.disruption_records.setdefault(member.name, record)
-        elif (
-            record and member.name not in outcomes.disruption_records and member.name not in deleted
-        ):
+        if record is None or member.name in outcomes.disruption_records or member.name in deleted:
+            continue
+        if record.reason is Reason.ASKED and member.name not in context.pools:
+            _put_aside(outcomes, member, record)
+        else:
             _end(outcomes, Candidate(member, Reason.DRAIN_ENDED, ""), record)
+
+
+def _put_aside(outcomes: Outcomes, member: Member, record: DisruptionRecord) -> None:
+    """Keep the request for a VM whose pool may only be lost in a merge. It serves meanwhile, unless a person has taken it out."""
+    is_taken_out = record.action is Action.DRAIN or (record.is_by_person and record.acted_at)
+    is_busy = record.is_in_progress(member.instance, outcomes.context.now)
+    if is_taken_out or record.stays_drained or is_busy or not record.has_no_traffic:
+        outcomes.disruption_records[member.name] = record
+    else:
+        one = Candidate(member, Reason.ASKED, "its pool is no longer in the spec", record.action)
+        outcomes.restore(one, replace(record, waits=record.acted_at is None), Stage.PENDING, None)
 
 
 def _of_other_vms(context: PlanningContext) -> dict[str, DisruptionRecord | None]:

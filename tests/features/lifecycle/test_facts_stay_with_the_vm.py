@@ -10,6 +10,7 @@ import pytest
 from controller.core.disruption import reads
 from controller.core.lifecycle.tag_copies import MAX_PER_PASS
 from controller.core.model import tag_values, tags
+from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, TagChange
 from providers.errors import Forbidden, ProviderError, Throttled
 from providers.middleware import Call, Middleware
@@ -569,3 +570,19 @@ def test_small_fleet_revives_no_approval(left: int) -> None:
         assert web.plan.awaits_approval
         web.approve()
         web.converge()
+
+
+@pytest.mark.parametrize("action", [Action.RESTART, Action.STOP, Action.DRAIN])
+def test_pool_is_lost_during_a_request(action: Action) -> None:
+    """A VM whose pool is lost during a drain serves again, unless the drain itself was asked for, and the request outlasts that."""
+    web = RunningFleet(**pools(a=2, b=2), drain={"timeoutMinutes": 10})
+    web.missing, name = 2, next(name for name, one in web.vms.items() if one.tags[tags.POOL] == "b")
+    web.ask(name, action=action)
+    web.until(lambda: name not in web.serving)
+    web.edit(**pools(a=2))
+    web.run(5)
+    assert (name in web.serving) is (action is not Action.DRAIN)
+    web.edit(**pools(a=2, b=2))
+    web.run(20)
+    assert (name in web.serving) is (action is Action.RESTART)
+    assert web.names("restart") == [name] * (action is Action.RESTART)
