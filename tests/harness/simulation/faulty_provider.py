@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.engine.system.clock import Clock
 from providers import clock_skew
-from providers.base import LockChange, OrphanQuery, ScaleSetRef, ScaleSetSnapshot
+from providers.base import LockChange, OrphanQuery, ScaleSetRef, ScaleSetSnapshot, TrafficChange
 from providers.errors import Forbidden, ProviderError
 from providers.middleware import Call, Change, Middleware
 from providers.shielding import shield
@@ -75,7 +75,27 @@ class FaultyProvider(Middleware):
         sent = CheckedChange(
             change.call, change.ref, change.names, etag=change.etag, request=change.request
         )
+        if isinstance(change.request, TrafficChange):
+            call_next = self._with_etag(change.ref, change.request.pool.lower(), call_next)
         return await self._write(sent, call_next)
+
+    def _with_etag(
+        self, ref: ScaleSetRef, pool: str, send: Callable[[], Awaitable[T]]
+    ) -> Callable[[], Awaitable[T]]:
+        """The adapter writes a backend pool with its ETag, so Azure rejects a request that another one has overtaken."""
+        world, read = self._world, self._world.pool_etags[pool]
+
+        def down() -> set[str]:
+            return {vm.name for vm in world.checker.members(ref) if pool in vm.down_in}
+
+        async def write() -> T:
+            if world.pool_etags[pool] != read:
+                raise error_texts.etag_mismatch(str(read), str(world.pool_etags[pool]))
+            before, answer = down(), await send()
+            world.pool_etags[pool] += down() != before
+            return answer
+
+        return write
 
     async def _read(
         self,

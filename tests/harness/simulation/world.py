@@ -10,6 +10,7 @@ import asyncio
 import itertools
 import random
 import shutil
+from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -165,6 +166,7 @@ class World:
         self.lock_times: dict[str, float] = {}
         self.views: list[Callable[[Any], Any]] = []
         self.next_delays: dict[str, float] = {}
+        self.pool_etags: Counter[str] = Counter()
         self.past_lists: dict[str, list[tuple[float, Any]]] = {}
         self.explicit_by_plan: dict[str, set[str]] = {}
         self.approvals: set[str] = set()
