@@ -41,10 +41,10 @@ class Work:
 
     @property
     def can_be_undrained(self) -> bool:
-        """Whether the VM is out of service only by its drain, which the controller may undo."""
-        return self.record.has_no_traffic and not (
-            self.record.acted_at or self.record.stays_drained
-        )
+        """Whether the VM is out of service only by a drain that the gate decides about. It is not asked for a change in place."""
+        record = self.record
+        is_decided = record.acted_at or record.stays_drained or record.action is Action.UPDATE
+        return record.has_no_traffic and not is_decided
 
 
 def is_committed(record: DisruptionRecord) -> bool:

@@ -6,6 +6,8 @@ import asyncio
 
 import pytest
 
+from controller.core.model import tags
+from controller.core.model.hooks import HookResult
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.reconciler import apply_plan
 from controller.engine.services import Services
@@ -473,3 +475,18 @@ def test_lost_drain_keeps_one_zone() -> None:
     web.edit(drain=None)
     web.converge()
     assert [one.serving for one in web.sent("restart")] == [2, 2, 2]
+
+
+def test_returning_vm_does_not_count() -> None:
+    """No VM is drained for a restart while another, which is to be changed in place, has not got its connections back."""
+    update = {"maxSurge": 2, "steps": [{"members": "100%", "bakeMinutes": 1}]}
+    drain = {"hooks": ["leave"], "timeoutMinutes": 30}
+    web = RunningFleet({"leave": HookResult.PENDING}, update=update, drain=drain)
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: vm(1) not in web.serving)
+    web.edit(operations=None, template=template(userData={"inline": "new"}))
+    web.run(20)
+    assert web.tags[tags.LEAVING] == "1d/u-"
+    web.edit(operations=[RESTART | {"id": "restart-2", "members": [vm(2)]}])
+    web.run(10)
+    assert web.serving >= {vm(2), vm(3)}
