@@ -85,8 +85,7 @@ def shortage(context: PlanningContext) -> Blocked | None:
 
     No old VM could then be deleted, and a surge would stay for good.
     """
-    active = context.by_phase.active
-    found = allowance(context, active)
+    found = allowance(context, context.by_phase.active)
     terms, after = found.terms, found.kept + _refilled(context, found)
     for pool in context.fleet.pools:
         present = Counter(one.vm.priority for one in _of_pool(after, pool.name).elements())
@@ -94,10 +93,10 @@ def shortage(context: PlanningContext) -> Blocked | None:
         for priority, count in missing.items():
             kinds = (new_vm(pool, size.name, priority) for size in pool.sizes)
             after += Counter({min(kinds, key=terms.by_price): count})
-    # A substitute may take the place of a missing VM, which does not make that one allowed. The record may lack a VM that has just joined.
-    staying = sum(vm.owned and vm.name not in context.disruption_records for vm in active)
-    places = max(_fleet(context).recorded.total(), staying)
-    is_more = terms.costs_more(found.allowed, after) or after.total() > places
+    # A substitute may take the place of a missing VM, which does not make that one allowed.
+    is_more = (
+        terms.costs_more(found.allowed, after) or after.total() > _fleet(context).recorded.total()
+    )
     excess = terms.excess(after) if is_more else ""
     words = f"the fleet is below its replicas, and with all of them {excess}"
     return Blocked(Prevented.COST_LIMIT, words) if excess else None
@@ -166,7 +165,20 @@ def _fleet(context: PlanningContext) -> _Fleet:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
+    recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
+
+
+def _just_adopted(
+    context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
+) -> Counter[PoolVm]:
+    """Return the adopted VMs that the record still lacks. They would take the part of a VM that is being replaced."""
+    owned = [vm for vm in context.by_phase.active if vm.owned]
+    adopted = Counter(actual[vm.name] for vm in owned if vm.adopted)
+    if not adopted:
+        return adopted
+    places = min(context.fleet.count, len(owned) - len(find_doubles(context, owned)))
+    return _first(terms, adopted, places - recorded.total())
 
 
 def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:

@@ -375,6 +375,18 @@ def test_adoption_does_not_stall_rollout() -> None:
     assert not web.stalled
 
 
+def test_adoption_during_a_replacement() -> None:
+    """A VM that is adopted at the limit does not take the part of one that is being replaced, so the rollout ends with all VMs."""
+    web = PricedFleet(3, **WAYS["surge"])
+    web.missing = 1
+    web.edit(NEW)
+    web.until(lambda: web.disruption_records)
+    create_by_hand(web, "anna", "1", {})
+    web.edit(replicas=4, adopt=["anna"])
+    web.run(40)
+    assert (web.images, web.stalled) == ({NEW: 4}, None)
+
+
 def test_frozen_surplus_keeps_its_money() -> None:
     """A frozen fleet deletes nothing, so a pool does not grow with the money of the VMs that an edit takes from another."""
     spec = pools(a=3, b=0)
