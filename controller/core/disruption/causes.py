@@ -317,6 +317,8 @@ def _is_meltdown(context: PlanningContext) -> bool:
 
 
 def _in_window(context: PlanningContext, one: Candidate) -> Candidate:
+    if one.action is Action.REPLACE and outdated.is_long_unhealthy(context, one.member):
+        return one
     closed, too_short = _windows(context)
     needs_person = too_short is not None and too_short.until is None
     one = one.hindered(closed, Effect.HALTS, needs_person=needs_person)

@@ -327,6 +327,25 @@ def test_replacement_ends_a_failed_repair(reason: str) -> None:
     assert web.names("restart") == [vm(1)]
 
 
+@pytest.mark.parametrize("reason", ["Drifted", "Expired", "Misplaced"])
+def test_dead_vm_needs_no_window(reason: str) -> None:
+    """A dead VM that is due for replacement is replaced while the windows are closed, and the healthy ones wait."""
+    web = RunningFleet(repair={"actions": ["Restart"], "graceMinutes": 1}, update=quick())
+    web.skip(A_DAY)
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.stalled == "RepairFailed", 40)
+    closed = quick(windows={"deny": [{"from": "13:00", "until": "15:00", "timeZone": "UTC"}]})
+    placement = {"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]}
+    edits = {
+        "Drifted": {"image": NEW},
+        "Expired": {"update": closed | {"expireAfterDays": 1}},
+        "Misplaced": {"placement": placement, "rebalance": {"cooldownMinutes": 1}},
+    }
+    web.edit(**{"update": closed, **edits[reason]})
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([vm(1)], None)
+
+
 def test_blocked_replacement_keeps_a_failed_repair() -> None:
     """A dead VM that has expired and can get no successor is restarted only once."""
     repair = {"actions": ["Restart"], "graceMinutes": 1}

@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from controller.core.model.conditions import Condition
-    from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet, Pool
@@ -458,24 +457,12 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
     assert stall.plan is not None
     assert stall.observed is not None
-    if stall.plan.desired == len(done.now.members) and not _ended_by_expiry(done, stall.observed):
+    if stall.plan.desired == len(done.now.members):
         said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
         )
-
-
-def _ended_by_expiry(done: Situation, stalled: Observed) -> bool:
-    """Whether an unhealthy VM was replaced for its age in a later window. Each VM expires one day, and no stall waits for that."""
-    days, closed = done.fleet.update.expire_after_days, done.world.options.closed
-    if not (days and closed and stalled.observed_at < done.world.region.clock.at(60.0 * closed[1])):
-        return False
-    gone = (member for member in stalled.owned if member.name not in done.now.vms)
-    unhealthy = (vm.instance for vm in gone if vm.name in done.world.checker.seen_unhealthy)
-    return any(
-        vm.created_at and (stalled.observed_at - vm.created_at).days >= days for vm in unhealthy
-    )
 
 
 def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
