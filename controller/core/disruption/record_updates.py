@@ -22,6 +22,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection.disruption_blockers import LASTING
 from controller.spec.values import Action
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -238,7 +239,8 @@ def _end_others(outcomes: Outcomes) -> None:
 
 def _put_aside(outcomes: Outcomes, member: Member, record: DisruptionRecord) -> None:
     """Keep the request for a VM whose pool may only be lost in a merge. It serves meanwhile, unless a person has taken it out."""
-    is_taken_out = record.action is Action.DRAIN or (record.is_by_person and record.acted_at)
+    is_off = record.acted_at and member.instance.power_state is not PowerState.RUNNING
+    is_taken_out = record.action is Action.DRAIN or (record.is_by_person and is_off)
     is_busy = record.is_in_progress(member.instance, outcomes.context.now)
     if is_taken_out or record.stays_drained or is_busy or not record.has_no_traffic:
         outcomes.disruption_records[member.name] = record

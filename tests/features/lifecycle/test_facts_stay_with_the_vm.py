@@ -586,3 +586,18 @@ def test_pool_is_lost_during_a_request(action: Action) -> None:
     web.run(20)
     assert (name in web.serving) is (action is Action.RESTART)
     assert web.names("restart") == [name] * (action is Action.RESTART)
+
+
+def test_started_vm_of_lost_pool_serves() -> None:
+    """A VM that was stopped by a command and is started in the portal serves again, also while its pool is lost."""
+    web = RunningFleet(**pools(a=2, b=2), drain={"timeoutMinutes": 1})
+    web.missing, name = 2, next(name for name, one in web.vms.items() if one.tags[tags.POOL] == "b")
+    web.ask(name, action=Action.STOP)
+    web.run(10)
+    web.edit(**pools(a=2))
+    web.by_hand(name, PowerOperation.START)
+    web.run(15)
+    assert name in web.serving
+    web.edit(**pools(a=2, b=2))
+    web.converge()
+    assert web.names("powerOff") == [name]
