@@ -11,7 +11,7 @@ from controller.core.model.tags import DISRUPTIONS
 from controller.spec.values import Action
 from providers.base import PowerOperation, Priority
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
-from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, quick, vm
+from tests.harness.running_fleet import DISRUPTIVE, NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -412,3 +412,15 @@ def test_broken_successor_is_no_substitute() -> None:
     web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
     web.until(lambda: web.sent("restart"), 20)
     assert web.names("delete") == [vm(4)]
+
+
+@pytest.mark.slow
+def test_successor_must_suit_the_fleet() -> None:
+    """A marked VM gets no successor in another zone that is no emptier, if the empty one is excluded again."""
+    without_third = {**ZONES, "exclude": ["3"]}
+    web = RunningFleet(**pools(a=1, b=2), placement=without_third, update=quick())
+    web.edit(placement=ZONES, rebalance={"cooldownMinutes": 1})
+    web.until(lambda: web.disruption_records, 10)
+    web.edit(placement=without_third)
+    web.run(15)
+    assert (web.sent("create", "delete"), web.disruption_records) == ([], {})

@@ -171,6 +171,18 @@ def test_starting_vm_is_no_substitute() -> None:
     assert [request.serving for request in web.sent("deallocate")] == [1]
 
 
+def test_kept_vm_must_suit_the_fleet() -> None:
+    """Rebalancing starts no earlier successor whose zone leaves its pool and the fleet as uneven as they are."""
+    zones = {"zones": ["1", "2", "3"]}
+    web = ScalingFleet(**scaled_pools(a=2, b=2), scaleIn=KEEP, placement=zones | {"exclude": ["3"]})
+    web.edit(**scaled_pools(a=1, b=2))
+    web.until(lambda: web.deallocated)
+    web.by_hand(vm(1), TagChange({tags.REPLACES: vm(2)}))
+    web.edit(placement=zones, rebalance={"cooldownMinutes": 1}, update=quick(maxSurge=2))
+    web.run(30)
+    assert (web.sent("start"), len(web.sent("create")), web.last.converged) == ([], 1, True)
+
+
 def test_kept_vm_rebalances_nothing() -> None:
     """Rebalancing creates a VM in an empty zone, and does not keep starting an earlier successor that is in the full one."""
     zones = {"zones": ["1", "2", "3"]}

@@ -127,6 +127,7 @@ class DisruptionChecker(InvariantChecker):
         self.began_to_work: dict[str, float] = {}
         self.images_that_worked: set[tuple[str, str]] = set()
         self.images_not_tried: set[tuple[str, str]] = set()
+        self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
@@ -341,6 +342,8 @@ class DisruptionChecker(InvariantChecker):
         if this is None or this.is_over:
             this = self._passes[process, ref.name] = _Pass()
         this.moments.append(moment)
+        for key in moment.progress:
+            self.first_on_record.setdefault((ref.name, key), moment.at)
         self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
         if tags.COST in moment.set_tags:
             self._note_ended_places(ref, moment)

@@ -43,7 +43,7 @@ class GroundTruth:
     ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
-    many VMs existed when it was first used, and those deleted under it. ``moved`` has the times at which a
+    many VMs existed when it was first used, and those deleted under it. ``moved`` has the requests with which a
     controller has assigned VMs to another pool. ``copies``, ``adopted`` and ``without_extensions`` are VMs
     that people copied with their tags, had adopted, or removed the extensions of, in lower case; ``by_people`` are
     VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM, and when.
@@ -77,7 +77,7 @@ class GroundTruth:
         self.max_tasks_seen = 0
         self.fastest_startup = float("inf")
         self.approved_deletions: dict[tuple[str, str], tuple[int, set[str]]] = {}
-        self.moved: dict[str, float] = {}
+        self.moved: dict[str, Change] = {}
         self.copies: set[str] = set()
         self.adopted: set[str] = set()
         self.without_extensions: set[str] = set()
@@ -149,7 +149,7 @@ class GroundTruth:
         new = change.request.tags.get(tags.POOL) if isinstance(change.request, TagChange) else None
         if new and self.world.options.traits.pools:
             self.pools[change.names[0].lower()] = first_name(new)
-            self.moved[change.names[0].lower()] = change.fenced_at
+            self.moved[change.names[0].lower()] = change
 
     def record(self, ref: ScaleSetRef, name: str) -> InstanceRecord | None:
         """Return a VM; None if it does not exist."""

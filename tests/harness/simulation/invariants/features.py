@@ -9,6 +9,7 @@ from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.protection import approval_tokens
 from controller.core.protection.locks import deletion_lock
+from controller.core.rollout.progress import key_of_pool
 from controller.spec.values import Action
 from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
@@ -200,7 +201,8 @@ def waves_keep_their_order(
     # The first template that a scale set records for a pool is no edit, and waits for nothing. Only VMs show that a pool was renamed.
     name = request.tags.get(tags.POOL, "")
     with_vms = {first_name(vm.tags.get(tags.POOL, "")) for vm in moments[0].vms.values()}
-    on_record = {pool.name for pool in fleet.pools if moments[0].rollout(pool)} & {name}
+    since = truth.first_on_record.get((change.ref.name, key_of_pool(name)))
+    on_record = {name} if since is not None and since <= moments[0].at else set()
     names = {name, first_name(name)} if first_name(name) in with_vms else on_record
     pools = (pool for spec in world.specs_of(change.ref) for pool in spec.pools)
     is_edit = any(version_in(pool).image != image[1] for pool in pools if pool.name in names)

@@ -62,9 +62,10 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
 
 def _joined_meanwhile(truth: GroundTruth, vm: InstanceRecord, creation: Change) -> bool:
     """Whether a later edit has moved a VM into the pool while the request was on its way. It cannot be withdrawn."""
-    latest = truth.world.spec_of(creation.ref)
-    is_edited = latest is not None and latest.spec_digest != creation.intent.fleet.spec_digest
-    return is_edited and truth.moved.get(vm.name.lower(), 0.0) > creation.fenced_at
+    move = truth.moved.get(vm.name.lower())
+    if move is None or move.fenced_at <= creation.fenced_at:
+        return False
+    return move.intent.fleet.spec_digest != creation.intent.fleet.spec_digest
 
 
 def _may_join(vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change) -> bool:
