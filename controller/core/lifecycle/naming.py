@@ -18,7 +18,7 @@ from controller.core.rollout.versions import digest_of
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -74,7 +74,9 @@ def _matches(
     # Only the tag of a substitute tells a later scale-in which VMs are surplus.
     substitutes = min(len(marked), _lacking_substitutes(context, pool))
     numbers = [number for number, choice in enumerate(choices) if not choice.is_move]
-    found: dict[int, Member] = {}
+    placed = {number: choices[number].cell for number in numbers}
+    found = _keeping_the_mix(context, placed, marked) if len(marked) <= substitutes else {}
+    marked = [vm for vm in marked if vm not in found.values()]
     # A marked VM is kept unless its successor has a right place, and its own domain always is one.
     # VMs of the same priority are paired first, so that the Spot mix survives if one replacement is withdrawn.
     for any_priority, number in product((False, True), reversed(numbers)):
@@ -94,6 +96,20 @@ def _matches(
     for position, number in enumerate(others):
         if candidates := (failed or marked) if position < lost else marked:
             found[number] = _replaced_by(choices[number], candidates)
+    return found
+
+
+def _keeping_the_mix(
+    context: PlanningContext, cells: Mapping[int, Cell], marked: Sequence[Member]
+) -> dict[int, Member]:
+    """Give each VM that stays a substitute of its own priority. With another, the new VMs that remain would change the Spot mix."""
+    found: dict[int, Member] = {}
+    is_mixed = len({cell.priority for cell in cells.values()}) > 1
+    for vm in (vm for vm in marked if is_mixed and _stays(context, vm)):
+        free = [n for n in cells if n not in found and cells[n].priority is vm.instance.priority]
+        at_home = [n for n in free if cells[n].domain == context.topology.domain_of(vm)]
+        if free:
+            found[(at_home or free)[0]] = vm
     return found
 
 

@@ -490,3 +490,16 @@ def test_returning_vm_does_not_count() -> None:
     web.edit(operations=[RESTART | {"id": "restart-2", "members": [vm(2)]}])
     web.run(10)
     assert web.serving >= {vm(2), vm(3)}
+
+
+@pytest.mark.parametrize(("restarted", "replaced"), [(1, 4), (2, 4), (2, 3), (4, 2)])
+def test_restart_beside_replacement_keeps_mix(restarted: int, replaced: int) -> None:
+    """If a VM is replaced while one of the other priority is restarted, the new VM that stays has the priority of the replaced one."""
+    spot = {"baseRegular": 1, "regularPercentageAboveBase": 50}
+    web = RunningFleet(replicas=4, spot=spot, update=quick(maxSurge=2))
+    before = sorted(one.priority for one in web.vms.values())
+    assert web.vms[vm(restarted)].priority is not web.vms[vm(replaced)].priority
+    web.edit(operations=[RESTART | {"members": [vm(restarted)]}])
+    web.ask(vm(replaced))
+    web.converge()
+    assert sorted(one.priority for one in web.vms.values()) == before
