@@ -394,8 +394,9 @@ class DisruptionChecker(InvariantChecker):
         A scale-in may first create as many as the promise of its count lacks in emptier zones.
         """
         moments, found = self._moments(process, fleet.ref), {}
-        fleet = with_most_vms(fleet, moments)
         reason = change.intent.reasons[change.names[0]] if change.intent else ""
+        # A scale-in moves VMs for the count that its own pass has recorded.
+        fleet = with_most_vms(fleet, moments[-1:] if reason == "ScaleIn" else moments)
         is_beside = reason in _BESIDE_POOL
         # The migration has all of ``maxUnavailable``: docs/guides/migration.md, "How it proceeds".
         is_migrating = bool(fleet.migration and moments[0].old_vms)
