@@ -218,3 +218,14 @@ def test_lost_surplus_keeps_its_money() -> None:
     web.edit(**pools(a=4, b=2))
     web.run(8)
     assert (web.sent("create"), "CostLimit" in web.waits) == ([], True)
+
+
+def test_successor_without_its_tag() -> None:
+    """A successor that has lost the tag which names its VM gets no place of its own, so the rollout ends within the limit."""
+    web = PricedFleet(3, update=quick())
+    web.missing = 1
+    web.edit(NEW, replicas=4)
+    web.until(lambda: web.sent("create"))
+    web.by_hand(vm(4), TagChange({tags.REPLACES: None}))
+    web.run(60)
+    assert web.images == {NEW: 3}
