@@ -17,6 +17,7 @@ from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import tags
 from controller.core.model.fleet_intent import is_deletion_requested
+from controller.core.model.phrases import some
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import DeleteSet, MarkSet
 from controller.core.protection import deletion_blockers, suspension
@@ -113,6 +114,9 @@ def notes(context: PlanningContext) -> Iterator[str]:
         return
     if not is_deletion_requested(context.fleet):
         yield "state: Absent with deletionPolicy: Retain: the fleet is no longer managed, and its VMs are kept"
+        records = context.disruption_records.items()
+        if drained := [name for name, record in records if record.has_no_traffic]:
+            yield f"warning: nothing ends the drain of {some(drained)}; to do that, set state: Present until it has ended"
         return
     since = marked_since(context.fleet, context.observed, context.now)
     if not context.observed.exists:

@@ -503,3 +503,13 @@ def test_restart_beside_replacement_keeps_mix(restarted: int, replaced: int) -> 
     web.ask(vm(replaced))
     web.converge()
     assert sorted(one.priority for one in web.vms.values()) == before
+
+
+def test_release_names_the_drained_vm() -> None:
+    """A fleet that is released during a drain is not changed any more, so its plan names the VM that is left without connections."""
+    web = RunningFleet(drain={"timeoutMinutes": 10})
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: vm(1) not in web.serving)
+    web.edit(state="Absent")
+    web.one_pass()
+    assert any(f"nothing ends the drain of {vm(1)}" in note for note in web.plan.notes)
