@@ -508,6 +508,7 @@ def test_restart_beside_replacement_keeps_mix(restarted: int, replaced: int) -> 
 def test_release_names_the_drained_vm() -> None:
     """A fleet that is released during a drain is not changed any more, so its plan names the VM that is left without connections."""
     web = RunningFleet(drain={"timeoutMinutes": 10})
+    web.missing = 1
     web.ask(vm(1), action=Action.RESTART)
     web.until(lambda: vm(1) not in web.serving)
     web.edit(state="Absent")
