@@ -226,7 +226,8 @@ def _of_former_name(
 
     With the image of another publisher, it may be a new pool that got the VMs of a removed one only because of their size.
     """
-    own = [member for member in context.observed.managed if context.pool_of(member) is pool]
+    every = (*context.observed.managed, *context.unclaimed)
+    own = [member for member in every if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(member.pool or "") for member in own)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
     in_spec = {key_of_pool(other.name) for other in context.fleet.pools}
@@ -235,8 +236,8 @@ def _of_former_name(
     # VMs that have lost their tags will come back with the former name.
     if own or context.unclaimed:
         former += [entry for entry in removed if entry.key not in with_vms]
-    # A crash may have come after some VMs got the new name, and before the others and the scale set did.
-    if any(member.pool == pool.name and not member.adopted for member in own):
+    # These VMs do not show their former pool. A crash may have come after some got the new name, and before the scale set did.
+    if any(not vm.owned or (vm.pool == pool.name and not vm.adopted) for vm in own):
         former += removed
     version, origin = versions.version_of(pool), _origin(pool.template.document)
     unedited = [progress for progress in former if versions.has_digest(version, progress.target)]

@@ -465,6 +465,19 @@ def test_rename_while_vms_lack_tags() -> None:
     assert web.images == {NEW: 2}
 
 
+def test_untagged_vm_hides_no_rename() -> None:
+    """A renamed and edited pool gets its rollout although a VM without tags has its only place, and the other VM waits outside."""
+    web = RunningFleet(update=quick(), **pools(a=2))
+    web.missing, before = 2, web.vms[vm(1)]
+    web.region.world.store(replace(before, tags={}))
+    web.edit(**pools(NEW, b=1))
+    web.run(5)
+    web.region.world.store(before)
+    web.edit(**pools(NEW, b=2))
+    web.converge()
+    assert web.images == {NEW: 2}
+
+
 def test_higher_number_outlasts_open_ones() -> None:
     """If the restored tag has open numbers and lacks that of a VM, no later VM gets the name of this one."""
     web = RunningFleet(replicas=3)
