@@ -38,10 +38,11 @@ def check(proposal: Proposal) -> Iterator[str]:
     yield from _deletion_limits(fleet, observed, plan, now)
     yield from _room_for_adopted(members, proposal.observed)
     yield from _removed_pools(fleet, observed, plan)
-    no_loss = _without_traffic(members) & {*plan.victims, *disruption.restarted_names(plan)}
-    yield from _availability(fleet, observed, plan, now, no_loss)
+    unused = _without_traffic(members)
+    yield from _availability(fleet, observed, plan, now, unused & set(plan.victims))
     for name in guard_cost.taken_for_the_limit(fleet, observed, plan):
         yield f"{name} would be deleted for a cost limit, although no other VM has its place"
+    no_loss = unused & {*plan.victims, *disruption.restarted_names(plan)}
     yield from _replacements(fleet, observed, plan, now, no_loss)
     yield from _numbers(fleet, observed, plan, now)
 

@@ -514,3 +514,18 @@ def test_release_names_the_drained_vm() -> None:
     web.edit(state="Absent")
     web.one_pass()
     assert any(f"nothing ends the drain of {vm(1)}" in note for note in web.plan.notes)
+
+
+def test_repeated_restart_beside_a_scale_in() -> None:
+    """The guard accepts a scale-in in the pass that repeats a restart which Azure had throttled."""
+    web = RunningFleet(replicas=5, update=quick(maxSurge=0, maxUnavailable=1))
+    web.ask(vm(1), action=Action.RESTART)
+    web.one_pass()
+    throttled = CallFault(Call.OPERATE, CallFailure.THROTTLED)
+    web.scenario(failures=(throttled, CallFault(Call.PUT_GROUP, CallFailure.THROTTLED, skip=1)))
+    web.one_pass()
+    assert web.disruption_records[vm(1)].acted_at
+    web.skip(5)
+    web.edit(replicas=4)
+    web.one_pass()
+    assert (web.names("restart"), len(web.vms)) == ([vm(1)], 4)
