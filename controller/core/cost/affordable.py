@@ -10,9 +10,8 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controller.core.cost.planning import allowance, places_of, recorded_places
+from controller.core.cost.planning import allowance, places_of
 from controller.core.cost.terms import new_vm
-from controller.core.gate.kept_promises import being_replaced
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
@@ -40,9 +39,6 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     members = [vm for vm in present if vm.name not in context.lost]
     doubles = find_doubles(context, members)
     single = [vm for vm in members if vm.name not in doubles]
-    # Beyond the record, a VM that is being replaced has a successor which no tag shows.
-    succeeded = sorted(being_replaced(context))[: max(0, len(single) - recorded_places(context))]
-    single = [vm for vm in single if vm.name not in succeeded]
     growth = _Growth(context, allowance(context, single))
     # A VM that is there for work on another one gets no place of its own: the planner would want a further one for that work.
     staying = {name for name, other in doubles.items() if other not in context.disruption_records}

@@ -58,11 +58,6 @@ def allowance(context: PlanningContext, members: Iterable[Member]) -> Allowance:
     return _allowance(context, _fleet(context), members)
 
 
-def recorded_places(context: PlanningContext) -> int:
-    """Count the VMs that were allowed before."""
-    return _fleet(context).recorded.total()
-
-
 def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why the limits keep a replacement from ending. That must be known before, because a VM may be deleted first."""
     return _fleet(context).refused.get(member.name) or shortage(context)
@@ -99,7 +94,9 @@ def shortage(context: PlanningContext) -> Blocked | None:
             kinds = (new_vm(pool, size.name, priority) for size in pool.sizes)
             after += Counter({min(kinds, key=terms.by_price): count})
     # A substitute may take the place of a missing VM, which does not make that one allowed.
-    is_more = terms.costs_more(found.allowed, after) or after.total() > recorded_places(context)
+    is_more = (
+        terms.costs_more(found.allowed, after) or after.total() > _fleet(context).recorded.total()
+    )
     excess = terms.excess(after) if is_more else ""
     words = f"the fleet is below its replicas, and with all of them {excess}"
     return Blocked(Prevented.COST_LIMIT, words) if excess else None

@@ -53,8 +53,9 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         return
     busy = {one.name for one in draft.deleted}
     busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
-    # The next pass may want another count.
-    replaced = (one for one in draft.deleted if draft.admitted[one.name].kind & WORK)
+    # The next pass may want another count. But if a deletion failed, a cost limit would then allow both VMs.
+    certain = () if context.observed.costs else draft.deleted
+    replaced = (one for one in certain if draft.admitted[one.name].kind & WORK)
     too_many = context.surplus() - Counter(context.pools[one.name].name for one in replaced)
     why = "it is no longer a substitute: its pool has room for it"
     steps = [

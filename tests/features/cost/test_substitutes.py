@@ -12,7 +12,7 @@ from controller.core.model import tags
 from controller.core.model.prices import Prices
 from controller.core.model.steps import Victim
 from providers.operations import TagChange
-from providers.simulated.world.scenario import ZoneOutage
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, ZoneOutage
 from tests.features.cost.priced import LARGE, PRICES, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.harness.running_fleet import NEW, pools, quick, vm
@@ -220,12 +220,14 @@ def test_lost_surplus_keeps_its_money() -> None:
     assert (web.sent("create"), "CostLimit" in web.waits) == ([], True)
 
 
-def test_successor_without_its_tag() -> None:
-    """A successor that has lost the tag which names its VM gets no place of its own, so the rollout ends within the limit."""
+def test_failed_deletion_adds_no_place() -> None:
+    """A VM whose deletion fails gets no place beside a successor that was created for another one, so the rollout ends within the limit."""
     web = PricedFleet(3, update=quick())
     web.missing = 1
     web.edit(NEW, replicas=4)
     web.until(lambda: web.sent("create"))
-    web.by_hand(vm(4), TagChange({tags.REPLACES: None}))
-    web.run(60)
+    other = min(web.vms.keys() - web.disruption_records.keys())
+    web.by_hand(vm(4), TagChange({tags.REPLACES: other}))
+    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.OUTCOME_UNKNOWN),))
+    web.run(90)
     assert web.images == {NEW: 3}
