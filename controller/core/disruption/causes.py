@@ -300,7 +300,10 @@ def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
         return None
     if suspect and (serves or is_in_suspect or (_is_starting(context, one) and not is_overridden)):
         return Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
-    if serves and _is_meltdown(context):
+    # Work that can wait changes no template, so it would do what the guard forbids a repair. A zone that is given up is left anyway.
+    may_stay = context.topology.domain_of(one.member) in context.topology.eligible
+    is_needless = one.reason in OPTIONAL and may_stay and not is_overridden
+    if (serves or is_needless) and _is_meltdown(context):
         return Blocked(Prevented.MELTDOWN, limits.unhealthy_words(context))
     return None
 

@@ -346,6 +346,17 @@ def test_dead_vm_needs_no_window(reason: str) -> None:
     assert (web.names("delete"), web.stalled) == ([vm(1)], None)
 
 
+def test_meltdown_deletes_no_expired_vm() -> None:
+    """Expired VMs that wait for a window are not replaced because all of them fail their probes at once."""
+    closed = {"deny": [{"from": "11:00", "until": "18:00", "timeZone": "UTC"}]}
+    update = quick(windows=closed, expireAfterDays=1)
+    web = RunningFleet(replicas=6, repair={"graceMinutes": 2}, update=update)
+    web.skip(A_DAY)
+    web.region.make_unhealthy()
+    web.run(30)
+    assert (web.sent("create", "delete"), web.stalled) == ([], "Meltdown")
+
+
 def test_blocked_replacement_keeps_a_failed_repair() -> None:
     """A dead VM that has expired and can get no successor is restarted only once."""
     repair = {"actions": ["Restart"], "graceMinutes": 1}
