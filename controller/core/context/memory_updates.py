@@ -38,11 +38,16 @@ def retry_delay(action: Action) -> timedelta:
 
 def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
-    known = {(name, phase): since for name, phase, since in memory.not_serving_since}
+    records = records_by_name(observed) if memory.hook_answers or memory.not_serving_since else {}
+    # The hook of a person's drain may make the probe fail, so the grace period begins when that drain ends.
+    known = {
+        (name, phase): since
+        for name, phase, since in memory.not_serving_since
+        if not (phase is Phase.UNHEALTHY and name in records and records[name].is_by_person)
+    }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
     names = {one.name for one in observed.owned} if memory.tagged else set()
-    records = records_by_name(observed) if memory.hook_answers else {}
     return replace(
         proven_surge.remember(memory, observed, now),
         pause=interventions.pause_to_keep(observed),

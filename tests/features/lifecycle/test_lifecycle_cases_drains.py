@@ -12,7 +12,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.plan import observe_context
 from controller.spec.values import Action
-from providers.base import TagChange, TrafficChange
+from providers.base import Health, TagChange, TrafficChange
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Transient
 from providers.middleware import Middleware
 from providers.operations import PowerOperation
@@ -29,6 +29,7 @@ from providers.simulated.world.scenario import (
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
+from tests.harness.tangled_fleet import set_health
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
@@ -150,6 +151,35 @@ def test_drained_vm_outlasts_lost_pool() -> None:
         web.edit(pools=kept)
         web.run(3)
     assert web.kinds(vm(3)) == ["drain"]
+
+
+@pytest.mark.parametrize("reason", ["Expired", "Drifted", "Unhealthy"])
+def test_ended_drain_is_no_failure(reason: str) -> None:
+    """A VM whose probe fails only by the hook of a person's drain serves again after it, and is neither replaced nor repaired."""
+
+    def leave(call: HookCall) -> HookResult:
+        is_drain = call.phase is HookPhase.DRAIN
+        set_health(web, call.member, Health.UNHEALTHY if is_drain else Health.HEALTHY)
+        return HookResult.DONE
+
+    closed = quick(windows={"deny": [{"from": "11:00", "until": "18:00", "timeZone": "UTC"}]})
+    web = RunningFleet(
+        {"leave": leave}, update=closed, drain={"hooks": ["leave"], "timeoutMinutes": 5}
+    )
+    web.missing = 1
+    web.skip(25 * 60)
+    edits = {
+        "Expired": {"update": closed | {"expireAfterDays": 1}},
+        "Drifted": {"image": NEW},
+        "Unhealthy": {"repair": {"graceMinutes": 5}},
+    }
+    web.edit(**edits[reason])
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(30)
+    ended = disruption_records.format_records([web.disruption_records[vm(1)].ended()])
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, ended))
+    web.run(10)
+    assert web.kinds(vm(1)) == ["drain", "restore"]
 
 
 def test_running_vm_is_not_started() -> None:
