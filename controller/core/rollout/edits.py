@@ -226,7 +226,10 @@ def _of_former_name(
 
     With the image of another publisher, it may be a new pool that got the VMs of a removed one only because of their size.
     """
-    every = (*context.observed.managed, *context.unclaimed)
+    # A VM without tags fills any pool that lacks one, so only its size shows that it belongs there.
+    sizes = {size.name.lower() for size in pool.sizes}
+    untagged = (vm for vm in context.unclaimed if vm.instance.size.lower() in sizes)
+    every = (*context.observed.managed, *untagged)
     own = [member for member in every if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(member.pool or "") for member in own)
     former = [known[key] for key, _ in tagged.most_common() if key in known]

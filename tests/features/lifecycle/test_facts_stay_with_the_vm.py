@@ -14,6 +14,7 @@ from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, TagChange
 from providers.errors import Forbidden, ProviderError, Throttled
 from providers.middleware import Call, Middleware
+from providers.simulated.world.scenario import BadTemplate
 from tests.features.waves.test_quarantine import quarantined_fleet, request_quarantine
 from tests.features.workers.test_kept_disks import ALL, KEEP, at_night, morning
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
@@ -476,6 +477,23 @@ def test_untagged_vm_hides_no_rename() -> None:
     web.edit(**pools(NEW, b=2))
     web.converge()
     assert web.images == {NEW: 2}
+
+
+def test_untagged_vm_renames_no_pool() -> None:
+    """A new pool of another size does not go back to the template of a removed one, although a VM of that has lost its tags."""
+    web = RunningFleet(update=quick(), **pools(a=2))
+    web.missing, before = 3, web.vms[vm(1)]
+    web.ceiling = lambda: 9
+    web.region.world.store(replace(before, tags={}))
+    web.region.add(BadTemplate(image=NEW))
+    other = pools(NEW, b=3)
+    other["pools"][0]["sizes"] = ["Standard_D4s_v5"]
+    web.edit(**other)
+    web.run(2)
+    web.region.world.store(before)
+    web.run(40)
+    new = (one for one in web.vms.values() if one.tags[tags.POOL] == "b")
+    assert {(one.size, one.image_version) for one in new} == {("Standard_D4s_v5", NEW)}
 
 
 def test_higher_number_outlasts_open_ones() -> None:
