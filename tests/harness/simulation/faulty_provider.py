@@ -75,8 +75,6 @@ class FaultyProvider(Middleware):
         sent = CheckedChange(
             change.call, change.ref, change.names, etag=change.etag, request=change.request
         )
-        if isinstance(change.request, TrafficChange):
-            call_next = self._with_etag(change.ref, change.request.pool.lower(), call_next)
         return await self._write(sent, call_next)
 
     def _with_etag(
@@ -136,6 +134,9 @@ class FaultyProvider(Middleware):
         world.checker.fence_passed(process, change)
         await process.checkpoint()
         world.maybe_kill(process, Fault.CRASH_BEFORE)
+        # The adapter reads the ETag itself, so a pause before its call does not make that old.
+        if isinstance(change.request, TrafficChange):
+            action = self._with_etag(change.ref, change.request.pool.lower(), action)
         world.checker.sending(process, change)
         world.rates.sending(process, change.ref, change.verb)
         answer: asyncio.Future[T] = asyncio.get_running_loop().create_future()
