@@ -505,6 +505,17 @@ def test_restart_beside_replacement_keeps_mix(restarted: int, replaced: int) -> 
     assert sorted(one.priority for one in web.vms.values()) == before
 
 
+def test_release_gives_no_useless_advice() -> None:
+    """The plan of a released fleet does not say that ``state: Present`` ends a drain which a person has asked for."""
+    web = RunningFleet()
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(5)
+    web.edit(state="Absent")
+    web.one_pass()
+    assert not any("set state: Present" in note for note in web.plan.notes)
+
+
 def test_release_names_the_drained_vm() -> None:
     """A fleet that is released during a drain is not changed any more, so its plan names the VM that is left without connections."""
     web = RunningFleet(drain={"timeoutMinutes": 10})
