@@ -178,7 +178,7 @@ def _unknown(context: PlanningContext, member: Member) -> DeletionBlocker:
         why = f"{metric} has no value for it"
         # A creation that has hung ends with a failure, and only then may the VM begin to report.
         vm = member.instance
-        starts = (series.started, vm.created_at, vm.failure and vm.failure.at)
+        starts = (series.started, vm.created_at, vm.failure.at if vm.failure else None)
         first = max(filter(None, starts), default=None)
         until = first + series.max_age if first and context.now < first + series.max_age else None
     return DeletionBlocker(Prevented.IDLE_UNKNOWN, f"it may be busy: {why}", until)
