@@ -195,3 +195,14 @@ def test_coming_voter_ends_the_stall() -> None:
     web.until(lambda: web.sent("create"), 5)
     assert web.stalled is None
     web.until(lambda: web.tags[tags.ADMITTED] == "1 3", 10)
+
+
+@pytest.mark.parametrize("bake", [20, 120])
+def test_next_step_may_bring_the_majority(bake: int) -> None:
+    """A group whose outdated voters are no longer admitted is stalled only if the next step of its rollout is not soon."""
+    web, voters = group(update=quick(bake))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    voters.out = web.vms.keys() - {vm(4)}
+    web.run(12)
+    assert web.stalled == ("NotAdmitted" if bake > 30 else None)
