@@ -11,7 +11,7 @@ from controller.core.model.tag_values import joined
 from controller.core.model.tags import REPLICAS
 from controller.core.rollout.progress import key_of_pool
 from providers.base import ScaleSetRequest
-from tests.harness.simulation.moments import first_name, recorded_count
+from tests.harness.simulation.moments import first_name, pool_of, recorded_count
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -128,9 +128,22 @@ def count_keeps_its_bounds(
         if count is None or None in earlier or None in bounds:
             continue
         low = min(*earlier, *(low for low, _ in bounds))
-        high = max(*earlier, *(high for _, high in bounds))
+        high = max(
+            *earlier,
+            *(high for _, high in bounds),
+            _left_by_override(truth.world, fleet, pool, moments[0]),
+        )
         if not low <= count <= high:
             yield f"pool {pool.name!r} gets the count {count}, and must keep {low} to {high}"
+
+
+def _left_by_override(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> int:
+    """Count the VMs that an override has not removed, if this pass ends it. They stay, and the count is theirs."""
+    entry = _entry(pool, moment)
+    has_override = entry is not None and entry.state.override is not None
+    has_ended = has_override and entry.state.override.until <= world.region.clock.at(moment.at)
+    own = (vm for vm in moment.members.values() if pool_of(fleet, vm) is pool)
+    return len(list(own)) if has_ended else 0
 
 
 def schedule_begins_in_time(world: World, fleet: Fleet, report: PassReport) -> Iterator[str]:
