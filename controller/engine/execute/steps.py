@@ -27,6 +27,7 @@ from controller.core import guard
 from controller.core.companions import records as companion_records
 from controller.core.context import exact_times, memory_updates
 from controller.core.context.failed_requests import with_inherited_drains
+from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Tag
 from controller.engine.execute.companions import CompanionWriter
@@ -98,7 +99,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     work, progress = await record_counts(work, progress)
     progress = await change_locks(work, progress)
     urgent_tags, copies = _tag_steps(work.plan)
-    progress = await change_tags(work, progress, urgent_tags)
+    progress = await change_tags(work, progress, _of_stored_records(work, progress, urgent_tags))
     work, progress = await update_in_place(work, progress)
     progress = await change_traffic(work, progress)
     work, progress = await operate_members(work, progress)
@@ -111,7 +112,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     work = replace(work, plan=with_inherited_drains(work.plan, work.observed, progress.memory))
     progress = await delete_set(work, progress)
     progress = await write_settled(work, progress)
-    progress = await change_tags(work, progress, copies)
+    progress = await change_tags(work, progress, _of_stored_records(work, progress, copies))
     progress = await install_extensions(work, progress)
     progress = await clean_up_orphans(work, progress)
     if not work.fleet.absent:
@@ -134,6 +135,14 @@ def _tag_steps(plan: Plan) -> tuple[list[Tag], list[Tag]]:
             (copies if can_wait else urgent).append(step)
     # A renamed pool takes over its VMs only while it is new. After a crash, an adopted VM would be the only one with its tag.
     return sorted(urgent, key=lambda step: step.reason is Reason.ADOPT), copies
+
+
+def _of_stored_records(work: ExecutionContext, progress: Progress, steps: list[Tag]) -> list[Tag]:
+    """Leave out the copies of roles if the scale set has not got its lists. A VM would keep a role that it never had."""
+    stored = progress.scale_set.tags if progress.scale_set else {}
+    lists = (record for record in work.plan.records if record[0] in {tags.WARM, tags.QUARANTINE})
+    is_stored = all(tag_values.joined(stored, name) == value for name, value in lists)
+    return [step for step in steps if is_stored or tags.ROLE not in step.tags]
 
 
 async def change_tags(

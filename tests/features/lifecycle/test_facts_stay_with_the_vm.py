@@ -16,7 +16,14 @@ from providers.errors import Forbidden, ProviderError, Throttled
 from providers.middleware import Call, Middleware
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.waves.test_quarantine import quarantined_fleet, request_quarantine
-from tests.features.workers.test_kept_disks import ALL, KEEP, at_night, morning
+from tests.features.workers.test_kept_disks import (
+    ALL,
+    KEEP,
+    NIGHT_BEGINS,
+    at_night,
+    before_night,
+    morning,
+)
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
@@ -188,6 +195,15 @@ def test_tags_of_the_vms_are_replaced() -> None:
     web.run(3)
     morning(web)
     assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+
+
+def test_no_role_without_its_record() -> None:
+    """VMs get no role while the scale set cannot record their deallocation, so they are still deallocated afterwards."""
+    web = before_night()
+    web.skip(NIGHT_BEGINS - web.minute)
+    pass_without_scale_set(web)
+    assert [role(web, name) for name in ALL] == [None] * 3
+    web.until(lambda: web.deallocated == ALL, 5)
 
 
 def test_kept_vms_without_their_field() -> None:
