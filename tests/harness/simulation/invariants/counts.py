@@ -64,7 +64,9 @@ def _lead(pool: Pool, moments: Sequence[Moment]) -> int:
     return max([_LEAD_MINUTES, *leads])
 
 
-def _scheduled(world: World, pool: Pool, moment: Moment, lead: int) -> tuple[float, float]:
+def _scheduled(
+    world: World, fleet: Fleet, pool: Pool, moment: Moment, lead: int
+) -> tuple[float, float]:
     """Return the lowest and the highest count that schedules leave at a time. Clocks may be wrong by a minute."""
     rules, traits, at = pool.autoscale, world.options.traits, moment.at
     if rules is None or not world.options.controllers:
@@ -76,7 +78,8 @@ def _scheduled(world: World, pool: Pool, moment: Moment, lead: int) -> tuple[flo
         return low, inf
     if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
         # It is too late to lower the count, but it must not rise.
-        running = max(running, recorded_count(pool, moment) or 0)
+        left = _left_by_override(world, fleet, pool, moment)
+        running = max(running, recorded_count(pool, moment) or 0, left)
     raised *= _applies(traits.schedule, at, later=-lead, earlier=-1)
     return low, max(raised, running)
 
@@ -85,7 +88,7 @@ def _bounds(
     world: World, fleet: Fleet, pool: Pool, moment: Moment, lead: int
 ) -> tuple[float, float] | None:
     """Return the same with overrides; None if one may have ended: by the clock, by an edit, or with the tags."""
-    (low, high), at = _scheduled(world, pool, moment, lead), moment.at
+    (low, high), at = _scheduled(world, fleet, pool, moment, lead), moment.at
     overrides = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
     asked = next((found for found in overrides[::-1] if found.since <= at), None)
     if asked is None or at > asked.until + 60:
@@ -128,11 +131,7 @@ def count_keeps_its_bounds(
         if count is None or None in earlier or None in bounds:
             continue
         low = min(*earlier, *(low for low, _ in bounds))
-        high = max(
-            *earlier,
-            *(high for _, high in bounds),
-            _left_by_override(truth.world, fleet, pool, moments[0]),
-        )
+        high = max(*earlier, *(high for _, high in bounds))
         if not low <= count <= high:
             yield f"pool {pool.name!r} gets the count {count}, and must keep {low} to {high}"
 
@@ -143,7 +142,7 @@ def _left_by_override(world: World, fleet: Fleet, pool: Pool, moment: Moment) ->
     has_override = entry is not None and entry.state.override is not None
     has_ended = has_override and entry.state.override.until <= world.region.clock.at(moment.at)
     own = (vm for vm in moment.members.values() if pool_of(fleet, vm) is pool)
-    return len(list(own)) if has_ended else 0
+    return min(len(list(own)), entry.highest) if has_ended else 0
 
 
 def schedule_begins_in_time(world: World, fleet: Fleet, report: PassReport) -> Iterator[str]:
