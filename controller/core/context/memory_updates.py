@@ -39,11 +39,10 @@ def retry_delay(action: Action) -> timedelta:
 def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
     records = records_by_name(observed) if memory.hook_answers or memory.not_serving_since else {}
-    # The hook of a person's drain may make the probe fail, so the grace period begins when that drain ends.
     known = {
         (name, phase): since
         for name, phase, since in memory.not_serving_since
-        if not (phase is Phase.UNHEALTHY and name in records and records[name].is_by_person)
+        if not (phase is Phase.UNHEALTHY and _may_be_due_to_drain(records.get(name), since))
     }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
@@ -62,6 +61,13 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         tagged=tuple(one for one in memory.tagged if one[0] in names),
         hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, records)),
     )
+
+
+def _may_be_due_to_drain(record: DisruptionRecord | None, since: datetime) -> bool:
+    """Whether the hook of a person's drain may have made a probe fail. The grace period then begins when that drain ends."""
+    started = record.first_drained_at if record and record.action is Action.DRAIN else None
+    # The recorded start is up to a minute too late.
+    return started is not None and since > started - timedelta(minutes=1)
 
 
 def _was_made(failure: FailedRequest, observed: Observed) -> bool:

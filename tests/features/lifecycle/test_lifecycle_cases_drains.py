@@ -182,6 +182,43 @@ def test_ended_drain_is_no_failure(reason: str) -> None:
     assert web.kinds(vm(1)) == ["drain", "restore"]
 
 
+@pytest.mark.parametrize("action", [Action.STOP, Action.DEALLOCATE])
+def test_dead_vm_is_stopped_at_once(action: Action) -> None:
+    """A VM that was dead before a person asked to switch it off does not wait for a hook that it cannot answer."""
+    hooks = {"leave": HookResult.PENDING}
+    web = RunningFleet(hooks, drain={"hooks": ["leave"], "timeoutMinutes": 60})
+    web.missing = 1
+    web.skip(120)
+    web.region.make_unhealthy(vm(1))
+    web.run(10)
+    web.ask(vm(1), action=action)
+    web.until(lambda: web.sent("powerOff", "deallocate"), 10)
+
+
+def test_vm_hangs_during_its_stop() -> None:
+    """A VM that hangs in the drain before a person's stop is switched off when its repair would be due."""
+    hooks, drain = {"leave": HookResult.PENDING}, {"hooks": ["leave"], "timeoutMinutes": 60}
+    web = RunningFleet(hooks, drain=drain, repair={"graceMinutes": 5})
+    web.missing = 1
+    web.skip(120)
+    web.ask(vm(1), action=Action.STOP)
+    web.run(10)
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.sent("powerOff"), 20)
+
+
+def test_drain_keeps_an_earlier_failure() -> None:
+    """A VM that was dead before a person drained it is still reported as unhealthy."""
+    web = RunningFleet()
+    web.missing = 1
+    web.skip(120)
+    web.region.make_unhealthy(vm(1))
+    web.run(40)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(10)
+    assert web.stalled == "InstancesUnhealthy"
+
+
 def test_running_vm_is_not_started() -> None:
     """A request to start a VM that runs neither drains nor starts it."""
     web = RunningFleet(replicas=1, drain={"timeoutMinutes": 10})
