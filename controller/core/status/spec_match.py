@@ -224,9 +224,7 @@ def _in_hand(plan: Plan) -> set[str]:
             is_repair = work.reason in REPAIRS
             return is_repair and work.instance in rolling and work.pool not in stopped
         is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
-        awaits_window = work.waits and work.waits.reason is Prevented.WINDOW and work.waits.until
-        is_due = work.action is Action.REPLACE and bool(awaits_window)
-        return (is_due or _is_automatic(work)) and not (is_later and work.pool in stopped)
+        return _is_automatic(work) and not (is_later and work.pool in stopped)
 
     def is_delay(wait: Blocked) -> bool:
         awaits_first_value = wait.reason is Prevented.IDLE_UNKNOWN and wait.until is not None

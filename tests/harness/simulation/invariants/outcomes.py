@@ -488,9 +488,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
             return "Undone"
         if left and unfinished <= left and not _work_on_others(report.plan, left):
             return "StoppedByPerson"
-        # A new scale set knows no edit of a pool either, but only VMs from another pool can lack its template.
-        have_joined = it.world.checker.names_reset and it.outdated <= it.world.checker.moved.keys()
-        is_forgotten = (it.lost_records or (have_joined and it.outdated)) and any(
+        is_forgotten = it.lost_records and any(
             _precedes_record(it, pool) for pool in it.fleet.pools
         )
         if is_forgotten and condition(report, "Ready").reason == "Outdated":
