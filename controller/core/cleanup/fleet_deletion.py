@@ -114,11 +114,12 @@ def notes(context: PlanningContext) -> Iterator[str]:
         return
     if not is_deletion_requested(context.fleet):
         yield "state: Absent with deletionPolicy: Retain: the fleet is no longer managed, and its VMs are kept"
-        records = context.disruption_records.items()
-        ending = (
-            (name, one) for name, one in records if not (one.is_by_person or one.stays_drained)
-        )
-        if drained := [name for name, record in ending if record.has_no_traffic]:
+        drained = [
+            name
+            for name, record in context.disruption_records.items()
+            if record.has_no_traffic and not (record.is_by_person or record.stays_drained)
+        ]
+        if drained:
             yield f"warning: nothing ends the drain of {some(drained)}; to do that, set state: Present until it has ended"
         return
     since = marked_since(context.fleet, context.observed, context.now)

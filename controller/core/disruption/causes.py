@@ -300,7 +300,7 @@ def _outage(context: PlanningContext, one: Candidate) -> Blocked | None:
         return None
     if suspect and (serves or is_in_suspect or (_is_starting(context, one) and not is_overridden)):
         return Blocked(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
-    # Work that can wait changes no template, so it would do what the guard forbids a repair. A zone that is given up is left anyway.
+    # Unlike a rollout, expiry and the like cannot cure a meltdown, so they spare unhealthy VMs too, except in an excluded zone.
     may_stay = context.topology.domain_of(one.member) in context.topology.eligible
     is_needless = one.reason in OPTIONAL and may_stay and not is_overridden
     if (serves or is_needless) and _is_meltdown(context):

@@ -41,7 +41,7 @@ class Work:
 
     @property
     def can_be_undrained(self) -> bool:
-        """Whether the VM is out of service only by a drain that the gate decides about. It is not asked for a change in place."""
+        """Whether the VM is out of service only by a drain that the gate may undo. A change in place never passes the gate."""
         record = self.record
         is_decided = record.acted_at or record.stays_drained or record.action is Action.UPDATE
         return record.has_no_traffic and not is_decided

@@ -102,12 +102,17 @@ def _matches(
 def _keeping_the_mix(
     context: PlanningContext, cells: Mapping[int, Cell], marked: Sequence[Member]
 ) -> dict[int, Member]:
-    """Give each VM that stays a substitute of its own priority. With another, the new VMs that remain would change the Spot mix."""
+    """Pair each VM that is only restarted with a new VM of its own priority, by the position of that among the choices.
+
+    That VM is deleted again. If it had the other priority, the successors that remain would change the Spot mix.
+    """
     found: dict[int, Member] = {}
     is_mixed = len({cell.priority for cell in cells.values()}) > 1
     for vm in (vm for vm in marked if is_mixed and _stays(context, vm)):
-        free = [n for n in cells if n not in found and cells[n].priority is vm.instance.priority]
-        at_home = [n for n in free if cells[n].domain == context.topology.domain_of(vm)]
+        priority, home = vm.instance.priority, context.topology.domain_of(vm)
+        alike = (number for number, cell in cells.items() if cell.priority is priority)
+        free = [number for number in alike if number not in found]
+        at_home = [number for number in free if cells[number].domain == home]
         if free:
             found[(at_home or free)[0]] = vm
     return found
