@@ -12,6 +12,7 @@ from controller.core.autoscale.counts import only_for_overrides
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.migration import share
+from controller.core.model.availability import Phase, classify
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.limits import is_observe_only
 
@@ -72,6 +73,16 @@ def old_vms(context: PlanningContext) -> int:
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
 
 
+def evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:
+    """Return the evicted VMs that the scale-in of their pool to 0 deletes. They take no place, but have disks."""
+    return [
+        vm
+        for vm in context.by_phase.failed
+        if not context.pools[vm.name].wanted.desired
+        and classify(vm.instance, context.now) is Phase.EVICTED
+    ]
+
+
 def _left(context: PlanningContext) -> Counter[str]:
     """Count the VMs that the spec leaves, by pool name."""
     # With adopted VMs, nothing shows which part of the surplus is that of lower demand.
@@ -90,11 +101,8 @@ def _left(context: PlanningContext) -> Counter[str]:
 def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
     by_phase, pools = context.by_phase, context.pools
-    # Evicted VMs take no place, but the scale-in of a pool to 0 deletes them, too.
-    failed = (
-        vm for vm in by_phase.failed if context.counts(vm) or not pools[vm.name].wanted.desired
-    )
-    members = (*by_phase.active, *failed)
+    failed = filter(context.counts, by_phase.failed)
+    members = (*by_phase.active, *failed, *evicted_of_emptied_pools(context))
     doubled = _doubled(context, members)
     return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)
 

@@ -19,7 +19,7 @@ from controller.core.protection import approval_tokens, approvals, limits
 from controller.core.protection.approval_tokens import UsedApprovals
 from controller.core.scaling import batches
 from controller.spec.values import Fleet, Limits
-from providers.base import PowerState, Priority
+from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, REF, a_fleet, a_member, a_pool, members_in, observed
 
 
@@ -198,6 +198,24 @@ def test_evicted_vms_need_no_approval() -> None:
     made = plan(fleet, seen, Memory(), NOW)
     assert made.approval is not None
     assert batches.delete_batch(fleet, made) == tuple(one.name for one in failed[:3])
+
+
+def test_failed_creations_need_no_approval() -> None:
+    """Failed creations that are certainly off do not make a scale-in to 0 a large one."""
+    state = {"provisioning_state": ProvisioningState.FAILED, "power_state": PowerState.DEALLOCATED}
+    failed = members_in({"1": 2}, first=100, created_at=NOW, **state)
+    seen = observed([*members_in({"1": 9}), *failed])
+    assert plan(a_fleet(0), seen, Memory(), NOW).approval is None
+
+
+def test_evicted_vms_count_in_the_total() -> None:
+    """The evicted VMs that a scale-in to 0 deletes are among the VMs that the approval measures it against."""
+    evicted = members_in(
+        {"1": 2}, first=100, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED
+    )
+    made = plan(a_fleet(0), observed([*members_in({"1": 9}), *evicted]), Memory(), NOW)
+    assert made.approval is not None
+    assert made.approval.why.startswith("11 of 11 VMs")
 
 
 def test_pools_count_together() -> None:
