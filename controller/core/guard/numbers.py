@@ -69,9 +69,11 @@ def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime
     overridden = any(one.guard == "maxDelete" and one.until > now for one in fleet.limits.overrides)
     if inferred > cap and not overridden:
         yield f"{inferred} VMs would be deleted automatically; the limit is {cap}"
-    explicit = sum(len(step.victims) for step in plan.deletes if step.reason in _NEED_APPROVAL)
+    requested = (step for step in plan.deletes if step.reason in _NEED_APPROVAL)
+    explicit = {one.instance for step in requested for one in step.victims}
+    members += sum(vm.name in explicit and not _counts(vm.instance, now) for vm in observed.managed)
     # The numbers of the planner's approval rule, repeated on purpose: a shared constant would share a mistake.
-    edited = _removed_by_edit(fleet, observed, explicit, now) if explicit else 0
+    edited = _removed_by_edit(fleet, observed, len(explicit), now) if explicit else 0
     if edited > 10 and edited * 100 > 30 * members and plan.approval is None:
         yield f"{edited} of {members} VMs would be deleted without approval"
 
@@ -244,6 +246,8 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
     missing = disruption.allowed_missing(fleet) if replaced else 0
+    # A VM that serves nobody is replaced whatever the count is, so the scale-in does not answer for it.
+    missing += sum(vm.name in replaced and not _is_on(vm.instance, now) for vm in observed.owned)
     if explicit and left < guard_cost.wanted(fleet, observed, plan) - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
 

@@ -14,7 +14,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create, Delete, Plan, Reservation, Victim
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Hold, Limits, Override, Placement
-from providers.base import Lock, LockLevel, Priority
+from providers.base import Health, Lock, LockLevel, Priority
 from tests.harness.builders import (
     D2S,
     NOW,
@@ -332,6 +332,19 @@ def test_too_few_left() -> None:
         "the fleet would be left with 5 VMs; the spec wants 6",
     )
     assert violations(replace(fleet, pools=(a_pool(6),)), seen, made) == words
+
+
+@pytest.mark.parametrize("health", [Health.UNHEALTHY, Health.HEALTHY])
+def test_replacement_beside_a_scale_in(health: Health) -> None:
+    """A plan may delete a VM for a rollout besides the surplus one only if that VM serves nobody."""
+    members = (*members_in({"1": 2}, health=health), *SIX[2:])
+    scale_set = a_scale_set()
+    marked = replace(scale_set, tags={**scale_set.tags, "evenkeel-leaving": "2d"})
+    fleet, _, made = shrinking()
+    steps = (a_delete("web-000001"), a_delete("web-000002", reason=Reason.DRIFTED))
+    found = violations(fleet, observed(members, scale_set=marked), replace(made, steps=steps))
+    is_refused = "the fleet would be left with 4 VMs; the spec wants 5" in found
+    assert (bool(found), is_refused) == (health is Health.HEALTHY,) * 2
 
 
 def two_pools(linux: int, windows: int) -> tuple[Fleet, Observed]:
