@@ -10,7 +10,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import created_from
+from controller.core.model.tags import FORMER_POOL, created_from
 from controller.core.rollout import adopted, in_place, members, versions
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from providers.documents import mapping_in
@@ -58,7 +58,9 @@ def _for_adopted(
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
     key, version = key_of_pool(pool.name), versions.version_of(pool)
-    before = known.get(key) or _of_former_name(context, pool, known)
+    before = known.get(key)
+    if before is None or (before.state is State.IDLE and _has_only_joined(context, pool, known)):
+        before = _of_former_name(context, pool, known) or before
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
         if _predates_template(context, pool):
@@ -217,6 +219,14 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
         digest = next(recorded, versions.digest_of(version))
         found[digest] = sum(members.is_updated(version, one) for one in serving)
     return found
+
+
+def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:
+    """Whether a pool was empty until VMs came from one that has just been removed. For them, it is like a renamed pool."""
+    removed = known.keys() - {key_of_pool(other.name) for other in context.fleet.pools}
+    own = [vm for vm in context.observed.managed if context.pool_of(vm) is pool] if removed else []
+    former = (vm.instance.tags.get(FORMER_POOL) if vm.pool == pool.name else vm.pool for vm in own)
+    return bool(own) and all(name and key_of_pool(name) in removed for name in former)
 
 
 def _of_former_name(

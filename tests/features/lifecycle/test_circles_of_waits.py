@@ -367,3 +367,14 @@ def test_blocked_replacement_keeps_a_failed_repair() -> None:
     web.run(30)
     assert web.names("restart", "delete") == [vm(1)]
     assert "RepairFailed" in web.waits
+
+
+def test_vms_joining_empty_pool_get_replaced() -> None:
+    """The VMs of a removed pool that join an empty pool with another size get that size, as they do in a new pool."""
+    small = {"name": "small", "replicas": 2, "sizes": ["Standard_D2s_v5"], "template": template()}
+    large = small | {"name": "large", "sizes": ["Standard_E2s_v5"]}
+    spec = pools() | {"pools": [small, large | {"replicas": 0}]}
+    web = RunningFleet(update=quick(), **spec)
+    web.missing = 2
+    web.edit(pools=[large])
+    web.converge(60)
