@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
     from controller.spec.values import Pool
+    from providers.base import Priority
 
 
 def with_affordable_counts(context: PlanningContext) -> PlanningContext:
@@ -83,6 +84,7 @@ class _Growth:
         """Allow VMs that exist beside another one, before any new VM.
 
         A scale-in may keep any of them. So the most expensive come first, and a cheaper one adds no place after a refusal.
+        Neither does a Spot VM if the mix asks for a Regular one next.
         """
         terms = self.allowed.terms
         kinds = {vm.name: new_vm(pool, vm.instance.size, vm.instance.priority) for vm in doubles}
@@ -95,7 +97,8 @@ class _Growth:
             refusal = None if has_place else self.allowed.refusal(pool, size, priority)
             after = self.allowed.after(pool, size, priority)
             if refusal is None:
-                if has_place or pool.name not in self.refusals:
+                is_kept = pool.name not in self.refusals and self._pays_for_mix(pool, member)
+                if has_place or is_kept:
                     self.allowed = after
                 continue
             self.refusals[pool.name] = refusal
@@ -108,18 +111,28 @@ class _Growth:
         """Allow the cheapest new VMs of a pool, in the order of its Spot mix."""
         found = self.allowed
         self.allowed = replace(found, kept=found.kept + found.vacant, vacant=Counter())
-        present = Counter(
-            vm.vm.priority for vm in self.allowed.kept.elements() if vm.pool == pool.name
-        )
-        while present.total() < pool.count and pool.name not in self.refusals:
-            split = spot_mix.split_by_priority(pool, present, 1)
-            priority = max(split, key=split.__getitem__)
-            size = found.terms.cheapest_size(pool, priority)
+        while self.allowed.count(pool.name) < pool.count and pool.name not in self.refusals:
+            size, priority = self._next(pool)
             if refusal := self.allowed.refusal(pool, size, priority):
                 self.refusals[pool.name] = refusal
             else:
                 self.allowed = self.allowed.after(pool, size, priority)
-                present[priority] += 1
+
+    def _pays_for_mix(self, pool: Pool, member: Member) -> bool:
+        """Whether a VM has the priority that the Spot mix asks for next, or costs at least as much as such a VM."""
+        size, priority = self._next(pool)
+        own = new_vm(pool, member.instance.size, member.instance.priority)
+        is_cheaper = self.allowed.terms.costs_more(
+            Counter([own]), Counter([new_vm(pool, size, priority)])
+        )
+        return member.instance.priority is priority or not is_cheaper
+
+    def _next(self, pool: Pool) -> tuple[str, Priority]:
+        """Return the cheapest size and the priority of the VM that the Spot mix of a pool asks for next."""
+        present = self.allowed.priorities(pool.name)
+        split = spot_mix.split_by_priority(pool, present, 1)
+        priority = max(split, key=split.__getitem__)
+        return self.allowed.terms.cheapest_size(pool, priority), priority
 
 
 def _counts(context: PlanningContext, growth: _Growth, single: Sequence[Member]) -> dict[str, int]:

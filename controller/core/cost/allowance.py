@@ -54,7 +54,14 @@ class Allowance:
 
     def count(self, pool: str) -> int:
         """Count the VMs and the vacancies of a pool."""
-        return sum(one.pool == pool for one in (self.kept + self.vacant).elements())
+        return self.priorities(pool).total()
+
+    def priorities(self, pool: str) -> Counter[Priority]:
+        """Count the VMs and the vacancies of a pool by priority."""
+        found: Counter[Priority] = Counter()
+        for kind, number in (self.kept + self.vacant).items():
+            found[kind.vm.priority] += number * (kind.pool == pool)
+        return found
 
     def vacancies(self, pool: Pool) -> Counter[Priority]:
         """Count the vacancies of a pool."""

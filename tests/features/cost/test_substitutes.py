@@ -231,3 +231,18 @@ def test_failed_deletion_adds_no_place() -> None:
     web.scenario(failures=(CallFault(Call.DELETE, CallFailure.OUTCOME_UNKNOWN),))
     web.run(90)
     assert web.images == {NEW: 3}
+
+
+def test_spot_successor_opens_no_regular_place() -> None:
+    """A leftover Spot successor that would fit gets no place that the mix then gives to the Regular helper of a restart."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": 1, "regularPercentageAboveBase": 50}
+    web = PricedFleet(2.5, replicas=4, spot=spot, update=quick(), drain={"timeoutMinutes": 1})
+    restarted, helper, kept, leftover = sorted(web.vms, key=lambda name: web.vms[name].priority)
+    web.by_hand(helper, TagChange({tags.REPLACES: restarted}))
+    web.by_hand(leftover, TagChange({tags.REPLACES: kept}))
+    web.write_tags(web.tags | {tags.COST: web.tags[tags.COST].replace("=2", "=1")})
+    web.limit(1.5)
+    web.missing = 2
+    web.write_tags(web.tags | {tags.LEAVING: "1a/r"})
+    web.run(60)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular", "Spot"]
