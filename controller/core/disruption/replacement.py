@@ -7,6 +7,7 @@ zone that suits the spread, and within the limits of the spec. Until then it ser
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import actions, drain, marking
@@ -36,6 +37,9 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
+
+_OTHER_PROCESS_CONTINUES = timedelta(minutes=15)
+"""The time in which a process without leases is expected to make its next pass."""
 
 
 def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
@@ -73,6 +77,15 @@ def _is_down_by_itself(context: PlanningContext, member: Member) -> bool:
     """Whether an operation may go on although this VM stays down. In a meltdown it would reach all VMs without any having survived it."""
     is_down = context.availability[member.name].is_unavailable
     return is_down and not limits.is_meltdown(context.fleet, context.by_phase)
+
+
+def _is_left_to_other_process(
+    context: PlanningContext, record: DisruptionRecord, obstacle: Blocked
+) -> bool:
+    """Whether a drain was just recorded by a process that has the earlier template. Undoing it each time would stop its rollback."""
+    if obstacle.reason is not Prevented.TEMPLATE_UNKNOWN or record.drained_at is None:
+        return False
+    return context.now < record.drained_at + _OTHER_PROCESS_CONTINUES
 
 
 class _Advancer:
@@ -131,7 +144,9 @@ class _Advancer:
         )
         if is_drained or record.has_no_traffic:
             self._outcomes.count_as_drained(one, self.gate)
-        if not is_drained:
+        if _is_left_to_other_process(context, record, obstacle):
+            self._outcomes.add(one, record, Stage.DRAINING, obstacle)
+        elif not is_drained:
             self._outcomes.restore(one, record, Stage.MARKED, obstacle)
         elif record.drained_at is None:
             self._outcomes.add(

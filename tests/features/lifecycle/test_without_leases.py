@@ -151,6 +151,31 @@ def test_failed_rollout_is_rolled_back(seed: int, *, are_daemons: bool) -> None:
     assert (web.images, web.disruption_records) == ({OLD: 2}, {})
 
 
+def _undone_with_drains() -> RunningFleet:
+    web = RunningFleet(replicas=2, update=quick(0), drain={"timeoutMinutes": 1})
+    web.edit(NEW)
+    web.converge()
+    web.command("undo")
+    return web
+
+
+def test_rollback_with_drains_ends() -> None:
+    """The process without the earlier template does not undo the drains that the other records, although they take turns."""
+    web = _undone_with_drains()
+    run(web, two(web, 0, are_daemons=True), 0, minutes=25)
+    assert (web.images, web.disruption_records) == ({OLD: 2}, {})
+
+
+def test_abandoned_drain_is_undone() -> None:
+    """If the process with the earlier template never continues the drain that it has recorded, the other one undoes it."""
+    web = _undone_with_drains()
+    web.until(lambda: any(record.drained_at for record in web.disruption_records.values()))
+    web.forget()
+    run(web, two(web, 0, are_daemons=True)[1:], 0, minutes=20)
+    assert not any(record.has_no_traffic for record in web.disruption_records.values())
+    assert web.sent("drain", "delete") == []
+
+
 def test_pause_for_a_template_ends() -> None:
     """If the process without the earlier template sees the failure first and pauses, the other one rolls back."""
     web = RunningFleet(replicas=2, update=quick())
