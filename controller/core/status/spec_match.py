@@ -201,6 +201,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         return {}
     now: datetime = observed.observed_at
     leaving = {*plan.undeleted_failures, *plan.victims, *_in_hand(plan)}
+    leaving |= {work.instance for work in plan.disruptions if _is_replaced_soon(work, now)}
     found: dict[Phase, list[str]] = {}
     for member in observed.abnormal:
         phase = classify(member.instance, now)
@@ -212,6 +213,13 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
         if judged.is_unconfirmed and judged.is_overdue(now) and is_kept:
             found.setdefault(Phase.RUNNING, []).append(name)
     return {phase: tuple(names) for phase, names in found.items()}
+
+
+def _is_replaced_soon(work: Disruption, now: datetime) -> bool:
+    """Whether a replacement waits only for a window that is about to open. For a later one, the fleet would lack the VM too long."""
+    waits = work.waits
+    opens = waits.until if waits and waits.reason is Prevented.WINDOW else None
+    return work.action is Action.REPLACE and opens is not None and opens <= now + PROGRESS_DEADLINE
 
 
 def _in_hand(plan: Plan) -> set[str]:

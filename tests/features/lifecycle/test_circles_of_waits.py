@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
@@ -344,6 +348,22 @@ def test_dead_vm_needs_no_window(reason: str) -> None:
     web.edit(**{"update": closed, **edits[reason]})
     web.run(30)
     assert (web.names("delete"), web.stalled) == ([vm(1)], None)
+
+
+def test_degraded_vm_waits_for_its_window() -> None:
+    """An expired VM with a failed operation may serve, so it is replaced only in the next window, and needs no person shortly before."""
+    closed = {"deny": [{"from": "11:00", "until": "15:00", "timeZone": "UTC"}]}
+    web = RunningFleet(update=quick(windows=closed, expireAfterDays=1))
+    web.missing = 1
+    web.skip(A_DAY)
+    world = web.region.world
+    failed = replace(web.vms[vm(1)], problem=Problem("InternalError", "", world.clock.elapsed))
+    world.begin(failed, Phase.DEGRADED, world.clock.elapsed)
+    web.run(40)
+    assert web.stalled == "InstancesFailed"
+    web.until(lambda: web.stalled is None, 180)
+    assert (web.requests, f"{web.region.clock.now:%H:%M}"[:4]) == ([], "14:5")
+    web.until(lambda: vm(1) not in web.vms)
 
 
 def test_meltdown_deletes_no_expired_vm() -> None:
