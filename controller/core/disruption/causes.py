@@ -143,9 +143,9 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     cures = can_wait and is_down and is_possible and not successor.obstacle(context, candidate)
     is_given_up = is_down or context.availability[member.name].is_overdue(context.now)
     has_broken_template = reason is Reason.FAILED or (reason is Reason.DRIFTED and is_given_up)
-    # A process that has the earlier template may be doing the work.
+    # A process that has the earlier template may be doing the work, perhaps in place.
     lacks_template = candidate.obstacle and candidate.obstacle.reason is Prevented.TEMPLATE_UNKNOWN
-    is_in_hand = is_possible or (has_begun and lacks_template)
+    is_in_hand = is_possible or ((has_begun or is_marked) and lacks_template)
     replaces_broken_vm = (has_broken_template and is_in_hand) or (cures and is_marked)
 
     was_sent = record is not None and record.acted_at is not None

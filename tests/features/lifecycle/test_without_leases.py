@@ -201,6 +201,22 @@ def test_rollback_in_place_ends(seed: int, *, are_daemons: bool) -> None:
     assert web.sent("create", "delete") == []
 
 
+def test_repair_leaves_rollback_in_place_alone() -> None:
+    """The process without the earlier template does not put its repair in place of the other's change of an unhealthy VM."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    web = RunningFleet(replicas=3, update=quick(0), template=with_user_data("a"), repair=repair)
+    before = web.vms[vm(1)].tags[tags.TEMPLATE]
+    web.edit(template=with_user_data("b"))
+    web.converge()
+    web.command("undo")
+    web.region.make_unhealthy(vm(1))
+    web.skip(2)
+    web.missing = 1
+    first, second = two(web, 0, are_daemons=True)
+    run(web, (first, second), 0, minutes=40)
+    assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
+
+
 @SEEDS
 def test_change_in_place_ends(seed: int, *, are_daemons: bool) -> None:
     """An edit that one process can make in place, and the other only by new VMs, reaches all VMs within the budget."""
