@@ -58,7 +58,8 @@ class PoolChange:
     """The changes of one pool.
 
     ``after`` counts its VMs by domain when all its deletions are made, ``reachable`` after the most even plan of the
-    same size. ``deleted`` are the VMs of ``victims``, which have the reasons. ``early`` is as in ``Proposal``.
+    same size. ``deleted`` are the VMs of ``victims``, which have the reasons; ``leaving`` also has those that wait for
+    others to serve. ``early`` is as in ``Proposal``.
     """
 
     pool: Pool
@@ -70,6 +71,7 @@ class PoolChange:
     chosen: ChosenVictims | None = None
     victims: tuple[Victim, ...] = ()
     early: int = 0
+    leaving: tuple[Member, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -441,6 +443,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         deleted=chosen.members,
         blocked=chosen.blocked,
         chosen=chosen,
+        leaving=leaving,
     )
 
 
@@ -603,6 +606,9 @@ def _domain_room(current: _Round) -> dict[str, int]:
         return {}
     # Unlike for the spread, VMs that wait for others to serve count until they are deleted.
     deleted = _victims(current.changes)
+    if context.fleet.quorum:
+        # A voter is never deleted early, so it shares its place with the new one, as in a replacement.
+        deleted |= {vm.name for last in current.scale_ins.values() for vm in last.change.leaving}
     present = context.domains(one for one in current.active if one.name not in deleted)
     for change in current.changes:
         if change.placed:

@@ -666,3 +666,15 @@ def test_replacement_moves_no_other_voter() -> None:
     web.ask(old)
     web.run(30)
     assert (web.names("delete"), tags.VACATED in web.tags) == ([old], False)
+
+
+@pytest.mark.parametrize(("before", "after"), [((1, 2), (2, 1)), ((2, 1), (1, 2))])
+def test_voter_changes_pool_at_the_cap(before: tuple[int, int], after: tuple[int, int]) -> None:
+    """With one voter in each zone and no room for more, a voter of another pool joins in the zone of the one that then leaves."""
+    placement = {"zones": ["1", "2", "3"], "maxPerZone": 1}
+    quorum = {"zoneLossSafe": "Require"}
+    web = RunningFleet(quorum=quorum, placement=placement, **pools(a=before[0], b=before[1]))
+    web.edit(**pools(a=after[0], b=after[1]))
+    web.converge(20)
+    created, deleted = web.sent("create", "delete")
+    assert (created.kind, created.zone, deleted.serving) == ("create", deleted.zone, 3)
