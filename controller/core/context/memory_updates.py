@@ -13,6 +13,7 @@ from controller.core.model import interventions, young_spot
 from controller.core.model.availability import AvailabilitySource, Phase, classify
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
+from controller.core.model.serials import number_of
 from controller.core.model.snapshots import set_up_vms
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
@@ -38,11 +39,11 @@ def retry_delay(action: Action) -> timedelta:
 
 def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
-    records = records_by_name(observed) if memory.hook_answers or memory.not_serving_since else {}
+    records = records_by_name(observed) if memory.hook_answers else {}
     known = {
         (name, phase): since
         for name, phase, since in memory.not_serving_since
-        if not (phase is Phase.UNHEALTHY and _may_be_due_to_drain(records.get(name), since))
+        if not (phase is Phase.UNHEALTHY and may_be_due_to_drain(observed, name, since))
     }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
@@ -63,11 +64,15 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     )
 
 
-def _may_be_due_to_drain(record: DisruptionRecord | None, since: datetime) -> bool:
-    """Whether the hook of a person's drain may have made a probe fail. The grace period then begins when that drain ends."""
-    started = record.first_drained_at if record and record.action is Action.DRAIN else None
+def may_be_due_to_drain(observed: Observed, name: str, since: datetime) -> bool:
+    """Whether a drain hook may have made the probe of a VM fail. Its grace period then begins when the drain is undone."""
+    record, pace = records_by_name(observed).get(name), read_pace(observed)
+    if record is None or record.first_drained_at is None or record.acted_at:
+        return False
+    closed = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
+    has_hook = record.action is Action.DRAIN or (bool(pace.drain_hooks) and name not in closed)
     # The recorded start is up to a minute too late.
-    return started is not None and since > started - timedelta(minutes=1)
+    return has_hook and since > record.first_drained_at - timedelta(minutes=1)
 
 
 def _was_made(failure: FailedRequest, observed: Observed) -> bool:

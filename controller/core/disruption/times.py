@@ -6,6 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context.memory_updates import may_be_due_to_drain
 from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
 from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
@@ -172,5 +173,10 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
         record = context.disruption_records.get(member.name)
         # After a request, the time starts again.
         is_requested = record is not None and record.is_in_progress(member.instance, context.now)
-        if not is_requested:
+        is_closed = context.availability[
+            member.name
+        ].phase is Phase.UNHEALTHY and may_be_due_to_drain(
+            context.observed, member.name, context.since(member)
+        )
+        if not (is_requested or is_closed):
             yield member

@@ -182,6 +182,31 @@ def test_ended_drain_is_no_failure(reason: str) -> None:
     assert web.kinds(vm(1)) == ["drain", "restore"]
 
 
+@pytest.mark.parametrize("single_passes", [False, True])
+def test_withdrawn_restart_is_no_failure(*, single_passes: bool) -> None:
+    """A VM whose probe fails only by the hook of a long drain is not repaired when its restart is withdrawn."""
+
+    def leave(call: HookCall) -> HookResult:
+        is_drain = call.phase is HookPhase.DRAIN
+        set_health(web, call.member, Health.UNHEALTHY if is_drain else Health.HEALTHY)
+        return HookResult.PENDING if is_drain else HookResult.DONE
+
+    drain = {"hooks": ["leave"], "timeoutMinutes": 60}
+    web = RunningFleet(
+        {"leave": leave}, drain=drain, repair={"graceMinutes": 5, "actions": ["Replace"]}
+    )
+    web.missing = 1
+    web.skip(120)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    for minute in range(35):
+        if minute == 20:
+            web.edit(operations=None)
+        if single_passes:
+            web.new_process()
+        web.run(1)
+    assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
 @pytest.mark.parametrize("action", [Action.STOP, Action.DEALLOCATE])
 def test_dead_vm_is_stopped_at_once(action: Action) -> None:
     """A VM that was dead before a person asked to switch it off does not wait for a hook that it cannot answer."""

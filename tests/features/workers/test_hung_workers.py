@@ -73,13 +73,15 @@ def test_other_vm_hangs_in_a_rollout() -> None:
 def test_job_is_kept_until_repair(is_suspended: bool) -> None:
     """The guard lets a scale-in end the job of an unhealthy VM only after the grace period, and not while repair is suspended."""
     web, name = closed_for("scale-in")
+    web.run(6)
     if is_suspended:
         until = "2099-01-01T00:00:00Z"
         web.edit(suspend=[{"process": "repair", "until": until, "owner": "ana", "reason": "test"}])
     web.region.make_unhealthy(name)
+    web.given_up = {name}
     step = Delete(Reason.SCALE_IN, (Victim(name, ""),), inferred=False)
     rejected = []
-    for minutes in (1, 4):
+    for minutes in (1, 3):
         web.run(minutes)
         seen, plan = web.last.observed, replace(web.plan, steps=(step,))
         rejected.append(bool(guard.check(web.fleet, seen, plan, seen.observed_at, web.memory)))
