@@ -30,11 +30,8 @@ from controller.core.protection.limits import (
     is_large_deletion,
 )
 from controller.core.protection.requested_removal import (
-    added_by_overrides,
-    awaited,
-    evicted_of_emptied_pools,
-    old_vms,
     requested_removal,
+    size_before,
     unused_successors,
 )
 from providers.moved import forward
@@ -55,11 +52,10 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     removed, used = requested_removal(context), read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
-    existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
     return approval(
         fleet,
         removed,
-        existing + awaited(context).total() - added_by_overrides(context),
+        size_before(context),
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,

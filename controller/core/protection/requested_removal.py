@@ -36,6 +36,14 @@ def requested_removal(context: PlanningContext) -> int:
     return max((existing + awaited(context) - left).total(), with_old_vms)
 
 
+def size_before(context: PlanningContext) -> int:
+    """Count the VMs of which ``requested_removal`` is a share."""
+    if context.fleet.absent:
+        return len(context.by_phase.live)
+    existing = context.size + len(_evicted_of_emptied_pools(context)) + old_vms(context)
+    return existing + awaited(context).total() - added_by_overrides(context)
+
+
 def unused_successors(context: PlanningContext) -> int:
     """Count the surplus VMs that were created for others which are no longer marked. No edit has made them surplus."""
     surplus = context.surplus()
@@ -73,7 +81,7 @@ def old_vms(context: PlanningContext) -> int:
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
 
 
-def evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:
+def _evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:
     """Return the evicted VMs that the scale-in of their pool to 0 deletes. They take no place, but have disks."""
     return [
         vm
@@ -102,7 +110,7 @@ def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
     by_phase, pools = context.by_phase, context.pools
     failed = filter(context.counts, by_phase.failed)
-    members = (*by_phase.active, *failed, *evicted_of_emptied_pools(context))
+    members = (*by_phase.active, *failed, *_evicted_of_emptied_pools(context))
     doubled = _doubled(context, members)
     return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)
 

@@ -18,7 +18,7 @@ from controller.core.plan import plan
 from controller.core.protection import approval_tokens, approvals, limits
 from controller.core.protection.approval_tokens import UsedApprovals
 from controller.core.scaling import batches
-from controller.spec.values import Fleet, Limits
+from controller.spec.values import DeletionPolicy, Fleet, Limits
 from providers.base import PowerState, Priority, ProvisioningState
 from tests.harness.builders import NOW, REF, a_fleet, a_member, a_pool, members_in, observed
 
@@ -208,12 +208,15 @@ def test_failed_creations_need_no_approval() -> None:
     assert plan(a_fleet(0), seen, Memory(), NOW).approval is None
 
 
-def test_evicted_vms_count_in_the_total() -> None:
-    """The evicted VMs that a scale-in to 0 deletes are among the VMs that the approval measures it against."""
+@pytest.mark.parametrize(
+    "fleet", [a_fleet(0), a_fleet(9, absent=True, deletion_policy=DeletionPolicy.DELETE)]
+)
+def test_evicted_vms_count_in_the_total(fleet: Fleet) -> None:
+    """The evicted VMs that a scale-in to 0 or a tombstone deletes are among the VMs that the approval measures it against."""
     evicted = members_in(
         {"1": 2}, first=100, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED
     )
-    made = plan(a_fleet(0), observed([*members_in({"1": 9}), *evicted]), Memory(), NOW)
+    made = plan(fleet, observed([*members_in({"1": 9}), *evicted]), Memory(), NOW)
     assert made.approval is not None
     assert made.approval.why.startswith("11 of 11 VMs")
 
