@@ -24,7 +24,7 @@ from controller.core.disruption import disruption_records
 from controller.core.migration import share
 from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
-from controller.core.model.availability import LEAVING, classify
+from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.pools import assign_pools, assign_with_role
 from controller.core.model.serials import read_open_serials, serial_of
 from controller.core.model.unclaimed import find_unclaimed
@@ -163,12 +163,15 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         pool.name: _in_force(fleet, pool, stored.get(pool.name), existing[pool.name], now)
         for pool in fleet.pools
     }
-    # A scale-in is not over while VMs without their tags may come back: these would look like growth.
+    # A scale-in is not over while evicted VMs, or those without their tags, may come back: these would look like growth.
+    evicted = Counter(
+        vm.pool or "" for vm in observed.abnormal if classify(vm.instance, now) is Phase.EVICTED
+    )
     untagged = len(find_unclaimed(fleet, observed, read_open_serials(fleet, observed), now))
     entries = {name: entry for name, entry in found.items() if entry is not None}
     for name, entry in entries.items():
         if existing[name] <= entry.count:
-            possible = min(entry.highest, existing[name] + untagged)
+            possible = min(entry.highest, existing[name] + evicted[name] + untagged)
             entries[name] = replace(entry, highest=max(entry.count, possible))
     return entries
 

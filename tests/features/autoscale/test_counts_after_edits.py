@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import manager, tags
-from providers.base import TagChange
+from providers.base import PowerOperation, TagChange
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import NEW, SIZES, quick, template
@@ -129,6 +129,22 @@ def test_leftover_substitutes_raise_no_count() -> None:
     web.hold(*web.vms, value=None)
     web.run(10)
     assert (web.recorded(), len(web.vms)) == (8, 8)
+
+
+def test_restarted_spot_vms_raise_no_count() -> None:
+    """Spot VMs that were deallocated before a scale-in, and that a person starts after it, do not count as a scale-out."""
+    web = ScalingFleet(6, autoscale=autoscale(least=1), spot={"evictionPolicy": "Deallocate"})
+    web.reach(6)
+    off = sorted(web.vms)[1:]
+    web.hold(*off)
+    web.scale(1, minutes=600)
+    for name in off:
+        web.evict(name)
+    web.run(10)
+    for name in off:
+        web.by_hand(name, PowerOperation.START)
+    web.run(5)
+    assert (web.recorded(), web.decision.cause) == (1, "Override")
 
 
 @pytest.mark.parametrize("added", [1, 8])
