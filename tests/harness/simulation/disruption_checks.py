@@ -445,6 +445,8 @@ class DisruptionChecker(InvariantChecker):
             return
         if isinstance(change.request, ScaleSetRequest):
             self._records_written(process, intent.fleet, change.request.tags)
+            if self.world.options.arm and self._is_overtaken(change):
+                return
         moments = self._moments(process, change.ref)
         self.moved_between_pools[change.ref.name] += features.is_move_between_pools(
             self, change, intent.fleet, moments
@@ -461,6 +463,11 @@ class DisruptionChecker(InvariantChecker):
                     self._passes[process, change.ref.name].taken.add(name)
                 if action is Action.REPLACE:
                     self.deletions_requested.add(name)
+
+    def _is_overtaken(self, change: Change) -> bool:
+        """Whether Azure will reject a write for its ETag. The adapter may have read the scale set long before its observation ended."""
+        found = self.world.region.world.sets.get(change.ref.id.lower())
+        return bool(found and change.etag) and change.etag != f'"{found.etag}"'
 
     def _disruption(
         self, process: Process, fleet: Fleet, name: str, action: Action, reason: str
