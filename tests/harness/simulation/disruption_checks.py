@@ -467,7 +467,7 @@ class DisruptionChecker(InvariantChecker):
     def _is_overtaken(self, change: Change) -> bool:
         """Whether Azure will reject a write for its ETag. The adapter may have read the scale set long before its observation ended."""
         found = self.world.region.world.sets.get(change.ref.id.lower())
-        return bool(found and change.etag) and change.etag != f'"{found.etag}"'
+        return bool(found and change.etag) and change.etag != found.shown_etag
 
     def _disruption(
         self, process: Process, fleet: Fleet, name: str, action: Action, reason: str
