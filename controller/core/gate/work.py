@@ -54,8 +54,9 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     ledger = open_ledger(replace(context, serving=serving), draft.active)
     sizes = ledger.sizes + Counter({pool.name: len(new.choices) for pool, new in draft.placed})
     wanted = Counter({pool.name: pool.count for pool in context.fleet.pools})
+    started = Counter(pool.name for vm in draft.started if (pool := context.pool_of(vm)))
     # Room that is being made ends the lack by itself.
-    uncreated = Counter[str]() if draft.giving_way else wanted - sizes
+    uncreated = Counter[str]() if draft.giving_way else wanted - sizes - started
     lasting = {
         member.name
         for member in _wanted_but_missing(context, draft)

@@ -34,7 +34,7 @@ from providers.simulated.world.scenario import (
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
-from tests.harness.running_fleet import NEW, OLD, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 from tests.harness.thorough import one_in
 
@@ -403,3 +403,19 @@ def test_removed_hook_opens_a_warm_vm() -> None:
     last = web.hooks.called[-1].call
     assert (last.member, last.phase) == (name, HookPhase.CANCEL)
     assert "consul" not in web.tags.get(tags.DISRUPTIONS, "")
+
+
+def test_other_pool_waits_for_started_vm() -> None:
+    """A VM is not deleted for its successor while another pool lacks one that is starting from the warm pool."""
+    spec = pools(fixed=1, scaled=1)
+    fixed, scaled = spec["pools"]
+    del scaled["replicas"]
+    scaled["autoscale"] = autoscale(least=1, warm={"members": 1})
+    web = ScalingFleet(1, **spec)
+    (old,) = (name for name in web.serving if web.vms[name].tags[tags.POOL] == "fixed")
+    web.ask(old)
+    web.until(lambda: web.sent("install"))
+    web.skip(5)
+    web.edit(pools=[fixed, scaled | {"autoscale": scaled["autoscale"] | {"minReplicas": 2}}])
+    web.until(lambda: web.sent("delete"))
+    assert (len(web.sent("start")), web.sent("delete")[0].serving) == (1, 3)
