@@ -8,7 +8,7 @@ import pytest
 
 from controller.core.model import tags
 from controller.spec.values import Action
-from providers.base import Health, PowerOperation
+from providers.base import Health, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
@@ -398,3 +398,17 @@ def test_vms_joining_empty_pool_get_replaced() -> None:
     web.missing = 2
     web.edit(pools=[large])
     web.converge(60)
+
+
+def test_dead_vm_goes_for_its_successor() -> None:
+    """A dead VM whose successor serves is deleted, although its pool lacks others that it cannot get."""
+    web = RunningFleet(replicas=4, repair={"graceMinutes": 1, "actions": ["Replace"]})
+    web.skip(120)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(replicas=6)
+    web.run(30)
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.disruption_records)
+    web.by_hand(vm(4), TagChange({tags.REPLACES: vm(1)}))
+    web.until(lambda: vm(1) not in web.vms, 5)
+    assert web.serving == {vm(2), vm(3), vm(4)}
