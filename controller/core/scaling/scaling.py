@@ -606,9 +606,11 @@ def _domain_room(current: _Round) -> dict[str, int]:
         return {}
     # Unlike for the spread, VMs that wait for others to serve count until they are deleted.
     deleted = _victims(current.changes)
-    if context.fleet.quorum:
-        # A voter is never deleted early, so it shares its place with the new one, as in a replacement.
-        deleted |= {vm.name for last in current.scale_ins.values() for vm in last.change.leaving}
+    is_complete = len(current.active) + _created(current.changes) == context.fleet.count
+    if context.fleet.quorum and is_complete:
+        # A voter is never deleted early. In a complete group, the next one to go shares its place, as in a replacement.
+        leaving = [vm.name for last in current.scale_ins.values() for vm in last.change.leaving]
+        deleted = deleted or set(leaving[:1])
     present = context.domains(one for one in current.active if one.name not in deleted)
     for change in current.changes:
         if change.placed:

@@ -678,3 +678,26 @@ def test_voter_changes_pool_at_the_cap(before: tuple[int, int], after: tuple[int
     web.converge(20)
     created, deleted = web.sent("create", "delete")
     assert (created.kind, created.zone, deleted.serving) == ("create", deleted.zone, 3)
+
+
+def test_voters_pass_the_cap_one_by_one() -> None:
+    """If all voters change their pool while one zone has no capacity, each zone keeps its one voter."""
+    placement = {"zones": ["1", "2", "3"], "maxPerZone": 1}
+    web = RunningFleet(quorum={"zoneLossSafe": "Require"}, placement=placement, **pools(a=3, b=0))
+    web.scenario(capacity=(CapacityLimit(0, zone="3"),))
+    web.edit(update={"maxSurge": 3}, **pools(a=0, b=3))
+    web.run(20)
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    web.scenario(capacity=())
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_growing_group_keeps_the_cap() -> None:
+    """A surplus voter that has to stay until the group has grown counts against the cap of its zone."""
+    placement = {"zones": ["1", "2", "3"], "maxPerZone": 2}
+    web = RunningFleet(quorum={"zoneLossSafe": "Warn"}, placement=placement, **pools(a=2, b=1))
+    web.scenario(capacity=(CapacityLimit(0, zone="2"), CapacityLimit(0, zone="3")))
+    web.edit(update={"maxSurge": 3}, **pools(a=0, b=5))
+    web.run(20)
+    assert web.zones == {"1": 2, "2": 1, "3": 1}
