@@ -40,10 +40,11 @@ def retry_delay(action: Action) -> timedelta:
 def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memory:
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
     records = records_by_name(observed) if memory.hook_answers else {}
+    hooked = hooks_act_since(observed) if memory.not_serving_since else {}
     known = {
         (name, phase): since
         for name, phase, since in memory.not_serving_since
-        if not (phase is Phase.UNHEALTHY and may_be_due_to_drain(observed, name, since))
+        if not (phase is Phase.UNHEALTHY and since > hooked.get(name, since))
     }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
@@ -64,15 +65,20 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     )
 
 
-def may_be_due_to_drain(observed: Observed, name: str, since: datetime) -> bool:
-    """Whether a drain hook may have made the probe of a VM fail. Its grace period then begins when the drain is undone."""
-    record, pace = records_by_name(observed).get(name), read_pace(observed)
-    if record is None or record.first_drained_at is None or record.acted_at:
-        return False
-    closed = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
-    has_hook = record.action is Action.DRAIN or (bool(pace.drain_hooks) and name not in closed)
+def hooks_act_since(observed: Observed) -> dict[str, datetime]:
+    """Return since when a drain hook may make the probe of a VM fail, by name. The grace period of such a failure begins after the drain."""
+    records = records_by_name(observed)
+    if not records:
+        return {}
+    pace = read_pace(observed)
+    unaffected = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
     # The recorded start is up to a minute too late.
-    return has_hook and since > record.first_drained_at - timedelta(minutes=1)
+    return {
+        name: record.first_drained_at - timedelta(minutes=1)
+        for name, record in records.items()
+        if record.first_drained_at and not record.acted_at
+        if record.action is Action.DRAIN or (pace.drain_hooks and name not in unaffected)
+    }
 
 
 def _was_made(failure: FailedRequest, observed: Observed) -> bool:

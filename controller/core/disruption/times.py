@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context.memory_updates import may_be_due_to_drain
+from controller.core.context.memory_updates import hooks_act_since
 from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
 from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
@@ -166,6 +166,7 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
     """Yield the VMs that are down, although nobody wants that."""
     grows = context.fleet.grows_after_zone_loss
     in_outage = {member.name for member in outage.down_members(context)} if grows else set()
+    hooked = hooks_act_since(context.observed)
     for member in context.by_phase.active:
         is_down = context.availability[member.name].phase in _DOWN or member.name in in_outage
         if not is_down or member.is_exempt(context.fleet) or is_off_on_purpose(context, member):
@@ -173,10 +174,7 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
         record = context.disruption_records.get(member.name)
         # After a request, the time starts again.
         is_requested = record is not None and record.is_in_progress(member.instance, context.now)
-        is_closed = context.availability[
-            member.name
-        ].phase is Phase.UNHEALTHY and may_be_due_to_drain(
-            context.observed, member.name, context.since(member)
-        )
-        if not (is_requested or is_closed):
+        phase, since = context.availability[member.name].phase, context.since(member)
+        may_be_due_to_hook = phase is Phase.UNHEALTHY and since > hooked.get(member.name, since)
+        if not (is_requested or may_be_due_to_hook):
             yield member
