@@ -71,6 +71,7 @@ def _deletion_limits(fleet: Fleet, observed: Observed, plan: Plan, now: datetime
         yield f"{inferred} VMs would be deleted automatically; the limit is {cap}"
     requested = (step for step in plan.deletes if step.reason in _NEED_APPROVAL)
     explicit = {one.instance for step in requested for one in step.victims}
+    # Evicted VMs that a scale-in deletes are a part of the total, too.
     members += sum(vm.name in explicit and not _counts(vm.instance, now) for vm in observed.managed)
     # The numbers of the planner's approval rule, repeated on purpose: a shared constant would share a mistake.
     edited = _removed_by_edit(fleet, observed, len(explicit), now) if explicit else 0
@@ -247,7 +248,8 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     explicit = {one.instance for step in scale_ins for one in step.victims}
     missing = disruption.allowed_missing(fleet) if replaced else 0
     # A VM that serves nobody is replaced whatever the count is, so the scale-in does not answer for it.
-    missing += sum(vm.name in replaced and not _is_on(vm.instance, now) for vm in observed.owned)
+    taken = (vm.instance for vm in observed.owned if vm.name in replaced)
+    missing += sum(_counts(vm, now) and not _is_on(vm, now) for vm in taken)
     if explicit and left < guard_cost.wanted(fleet, observed, plan) - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
 

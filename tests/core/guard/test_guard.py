@@ -14,7 +14,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Create, Delete, Plan, Reservation, Victim
 from controller.core.plan import plan
 from controller.spec.values import Fleet, Hold, Limits, Override, Placement
-from providers.base import Health, Lock, LockLevel, Priority
+from providers.base import Health, Lock, LockLevel, PowerState, Priority
 from tests.harness.builders import (
     D2S,
     NOW,
@@ -377,3 +377,30 @@ def test_wrong_pool_grows(pool: str, words: str) -> None:
     made = plan(fleet, seen, Memory(), NOW)
     step = replace(made.creates[0], pool=pool)
     assert violations(fleet, seen, replace(made, steps=(step,))) == (words,)
+
+
+def test_evicted_vm_excuses_no_scale_in() -> None:
+    """The replacement of a VM that did not count anyway lets a scale-in delete no further VM."""
+    evicted = members_in(
+        {"1": 1}, first=7, priority=Priority.SPOT, power_state=PowerState.DEALLOCATED
+    )
+    scale_set = a_scale_set()
+    marked = replace(scale_set, tags={**scale_set.tags, "evenkeel-leaving": "7d"})
+    fleet, _, made = shrinking()
+    steps = (a_delete("web-000001", "web-000002"), a_delete("web-000007", reason=Reason.DRIFTED))
+    seen = observed(
+        (*members_in({"1": 2}, health=Health.UNHEALTHY), *SIX[2:], *evicted), scale_set=marked
+    )
+    found = violations(fleet, seen, replace(made, steps=steps))
+    assert "the fleet would be left with 4 VMs; the spec wants 5" in found
+
+
+def test_evicted_victims_count_in_the_total() -> None:
+    """Like the planner, the guard measures the evicted VMs of an emptied pool against a total that includes them."""
+    off = {"priority": Priority.SPOT, "power_state": PowerState.DEALLOCATED}
+    evicted = (replace(vm, pool="spot") for vm in members_in({"1": 12}, first=31, **off))
+    base = (replace(vm, pool="base") for vm in members_in({"1": 10, "2": 10, "3": 10}))
+    seen = observed((*base, *evicted))
+    fleet = replace(a_fleet(30), pools=(a_pool(30, name="base"), a_pool(0, name="spot")))
+    made = replace(plan(fleet, seen, Memory(), NOW), approval=None)
+    assert (len(made.victims), violations(fleet, seen, made)) == (12, ())
