@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from controller.core.gate.ledger import Ledger
     from controller.core.gate.proposal import Proposal
     from controller.core.model.observed import Member
-    from controller.spec.values import Pool
 
 _SUCCESSOR_FIRST = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN, Reason.EVICTION_NOTICE})
 """Reasons that never use ``maxUnavailable``: the VM works, and only a successor improves anything."""
@@ -76,7 +75,7 @@ def _excused(ledger: Ledger, member: Member, early: int, pool: str | None, answe
     own = ledger.context.pools[member.name]
     # Without a substitute, the VM may be the surplus that stands in for the VMs of the other pools.
     lacking = ledger.uncreated.total() - ledger.uncreated[own.name]
-    if pool is not None or not lacking or not _keeps_substitute(ledger, own, answer):
+    if pool is not None or not lacking or not _keeps_substitute(ledger, member, answer):
         return found
 
     def of_own_pool(pool: str | None, answer: Answer) -> int:
@@ -86,9 +85,10 @@ def _excused(ledger: Ledger, member: Member, early: int, pool: str | None, answe
     return found if ledger.counts.shortage(member, of_own_pool) else found + lacking
 
 
-def _keeps_substitute(ledger: Ledger, pool: Pool, answer: Answer) -> bool:
-    """Whether a substitute in a pool serves (YES) or may serve (UNKNOWN), and is not deleted by the same plan."""
-    staying = set(substitutes_in(ledger.context, pool)) - ledger.leaving
+def _keeps_substitute(ledger: Ledger, member: Member, answer: Answer) -> bool:
+    """Whether another VM of its pool is a substitute that serves (YES) or may serve (UNKNOWN), and that the plan does not delete."""
+    pool = ledger.context.pools[member.name]
+    staying = set(substitutes_in(ledger.context, pool)) - ledger.leaving - {member.name}
     return any(ledger.counts.serving.get(name) in {Answer.YES, answer} for name in staying)
 
 

@@ -157,3 +157,18 @@ def test_impossible_request_takes_no_place() -> None:
     web.edit()
     web.until(lambda: web.images == {NEW: 2, OLD: 1} and web.stalled, 40)
     assert (web.sent("restart"), web.stalled) == ([], "Availability")
+
+
+def test_substitute_does_not_excuse_itself() -> None:
+    """An outdated successor stays while it stands in for a VM that another pool cannot get."""
+    web = RunningFleet(update=quick(), **pools(a=1, b=1))
+    first, second = pools(a=1, b=2)["pools"]
+    web.edit(pools=[first | {"template": template(NEW)}, second | {"replicas": 1}])
+    web.until(lambda: web.sent("install"))
+    web.hold(vm(1), vm(2))
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(pools=[first | {"template": template(NEW)}, second])
+    web.run(30)
+    web.edit(pools=[first, second])
+    web.run(20)
+    assert web.serving == {vm(1), vm(2), vm(3)}
