@@ -226,9 +226,9 @@ def large_edits_are_approved(
     if not is_removal or fleet.absent or world.approved(fleet):
         return
     left = sum(map(_left_by_edit, fleet.pools))
-    # VMs beyond what any spec or the load has wanted go without an edit.
+    # VMs beyond what any spec or the load has wanted go without an edit. Only a daemon follows the load.
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
-    if fleet.pools[0].autoscale:
+    if fleet.pools[0].autoscale and world.options.controllers:
         needed = sum(world.workload.need(change.ref, pool.name) for pool in fleet.pools)
     # Without replicas a migration stops, so the edit removes no old VM.
     counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
