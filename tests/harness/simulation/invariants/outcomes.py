@@ -133,6 +133,14 @@ class Situation:
         return any(pools) or any(outside) or bool(self.now.old_vms)
 
     @property
+    def has_remains_of_removed_pool(self) -> bool:
+        """Whether one of the remains is in no pool of the spec, so that its deletion needs an approval."""
+        remains = (
+            vm for vm in self.world.checker.members(self.fleet.ref) if vm.name in self.remains
+        )
+        return any(pool_of(self.fleet, vm) is None for vm in remains)
+
+    @property
     def asleep(self) -> list[Pool]:
         """The pools that keep their disks and run none but adopted VMs, so that their rollout cannot try its template."""
         staying = set() if self.fleet.replaces_adopted else self.world.checker.adopted
@@ -376,7 +384,7 @@ def _old_set_is_gone(it: Situation) -> bool:
 
 
 TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
-    "ApprovalNeeded": lambda it: it.has_surplus,
+    "ApprovalNeeded": lambda it: it.has_surplus or it.has_remains_of_removed_pool,
     "Quota": _has_no_quota,
     "NoCapacity": _is_full,
     "Spread": lambda it: _is_full(it) or _is_capped(it),
