@@ -148,11 +148,11 @@ def create_missing(warm_draft: WarmPoolDraft) -> None:
         why = f"for the warm pool; {step.why}"
         draft.add_step(replace(step, reason=Reason.WARM_POOL, why=why, replaces=None))
         warm_draft.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
-    draft.blocked += (
-        replace(one, detail=f"for the warm pool: {one.detail}", optional=True)
-        for change in changes
-        for one in change.blocked
-    )
+    for found in (found for change in changes for found in change.blocked):
+        # The fleet can do without warm VMs. But without a template, its next scale-out would get no VM either.
+        needs_edit = found.reason is Prevented.TEMPLATE_UNKNOWN and found.until is None
+        detail = f"for the warm pool: {found.detail}"
+        draft.blocked.append(replace(found, detail=detail, optional=not needs_edit))
 
 
 def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:

@@ -20,6 +20,7 @@ from controller.core.model.steps import Delete, Operate, Victim
 from controller.core.plan import plan
 from controller.core.warm_pool import record
 from controller.core.warm_pool.record import WarmEntry, WarmStage
+from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
 from providers.errors import Forbidden
@@ -419,3 +420,19 @@ def test_other_pool_waits_for_started_vm() -> None:
     web.edit(pools=[fixed, scaled | {"autoscale": scaled["autoscale"] | {"minReplicas": 2}}])
     web.until(lambda: web.sent("delete"))
     assert (len(web.sent("start")), web.sent("delete")[0].serving) == (1, 3)
+
+
+def test_lost_template_stalls_an_empty_pool() -> None:
+    """A pool at 0 that can get no warm VM, because its template has failed and the earlier one is lost, asks for an edit."""
+    web = ScalingFleet(1, autoscale=autoscale(least=0), update=quick())
+    web.reach(1)
+    web.region.add(BadTemplate(image=NEW))
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "Paused")
+    web.needs = 0
+    web.until(lambda: not web.vms)
+    web.edit(autoscale=autoscale(least=0, warm={"members": 1}))
+    web.run(10)
+    assert web.stalled == "TemplateUnknown"
