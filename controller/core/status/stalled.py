@@ -154,8 +154,9 @@ def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
     )
     usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
     for rollout in plan.rollouts:
-        if rollout.held and rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST:
-            # Unlike a pause that a person has asked for, nobody knows that it has to be ended.
+        is_assumed = rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST
+        if is_assumed and rollout.held and rollout.desired:
+            # Unlike a pause that a person has asked for, nobody knows that it has to be ended. An emptied pool need not wait.
             yield Prevented.PAUSED.value, rollout_notes.describe_all(plan)
         elif rollout.stuck:
             is_queued = rollout.state == rollout_notes.WAITING

@@ -362,6 +362,19 @@ def test_first_rollout_is_not_paused() -> None:
     assert (web.names("delete"), web.tags["team"]) == (["anna"], "shop")
 
 
+def test_assumed_pause_stalls_no_emptied_pool() -> None:
+    """The pause after a loss of the tags needs no person once the pool wants no VMs."""
+    web = in_foreign_set([image("0.9.0"), {}, {}])
+    web.edit(update=quick(), adoptionPolicy="Replace")
+    web.command("pause")
+    web.run(5)
+    web.write_tags({})
+    web.until(lambda: web.stalled == "Paused")
+    web.edit(replicas=0, adopt=None)
+    web.one_pass()
+    assert (len(web.sent("delete")), web.stalled) == (3, None)
+
+
 def test_early_pause_outlasts_the_tags() -> None:
     """A pause holds when the tags are lost while all VMs are adopted; a person's next pause is not blamed on the loss."""
     web = in_foreign_set([image("0.9.0"), {}, {}])
