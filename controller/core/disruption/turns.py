@@ -24,6 +24,7 @@ from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, members, steps, versions
 from controller.core.rollout.failures import grace_period
+from controller.core.stateful.names import has_wanted_slot
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -121,9 +122,11 @@ def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Cand
     shortage = no_majority or floor.shortage(ledger, candidate.proposal(Kind.DISRUPTION))
     if shortage is None:
         return candidate
-    if context.pools[member.name].count == 1 and floor.is_last(ledger, member):
+    # The VM of a surplus slot needs nothing once it is deleted.
+    stays = not fleet.identity or has_wanted_slot(fleet, member.instance)
+    if stays and context.pools[member.name].count == 1 and floor.is_last(ledger, member):
         return candidate.hindered(_only_vm(candidate), Effect.HALTS, needs_person=True)
-    if no_majority and fleet.count == 2:
+    if stays and no_majority and fleet.count == 2:
         return candidate.hindered(_TWO_VOTERS, Effect.HALTS, needs_person=True)
     down = (name for name, serves in ledger.counts.serving.items() if serves is not Answer.YES)
     missing = next((f"{name} does not serve" for name in down if name != member.name), None)

@@ -25,6 +25,7 @@ from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
+from tests.harness.slot_fleet import SlotFleet
 from tests.harness.worker_fleet import WorkerFleet
 
 if TYPE_CHECKING:
@@ -352,3 +353,12 @@ def test_surplus_vm_awaits_no_refused_successor() -> None:
     web.edit()
     web.one_pass()
     assert ([work.stage for work in web.plan.disruptions], web.stalled) == (["Marked"], None)
+
+
+def test_surplus_slot_needs_no_restart() -> None:
+    """The restart of the last VM that serves stalls nothing if its slot is surplus, so that it goes when the other slot has a VM."""
+    web = SlotFleet(replicas=2)
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.skip(15)
+    web.edit(replicas=1, operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    assert stall_before(web, lambda: web.last.converged) is None
