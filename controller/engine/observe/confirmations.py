@@ -52,8 +52,12 @@ async def read_same_name(
 
 
 def needs_each_member(_context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
-    """Whether the plan deletes VMs or takes them out of service now."""
-    return deletion_check.needs_fresh_observation(observation.fleet, planned)
+    """Whether the plan deletes VMs or takes them out of service now, or creates some for a pool that others may have joined."""
+    fleet, observed = observation.fleet, observation.observed
+    in_spec = {None, *(pool.name for pool in fleet.pools)}
+    # The list may still show the tag of a renamed pool.
+    may_have_joined = bool(planned.creates) and any(vm.pool not in in_spec for vm in observed.owned)
+    return may_have_joined or deletion_check.needs_fresh_observation(fleet, planned)
 
 
 async def read_each_member(

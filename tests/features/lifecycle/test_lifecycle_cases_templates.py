@@ -12,7 +12,7 @@ from controller.core.model import tags
 from controller.core.status.step_reasons import reasons_of
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.services import Services
-from providers.base import TagChange
+from providers.base import ScaleSetSnapshot, TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -20,6 +20,7 @@ from providers.simulated.world.scenario import (
     CallFault,
     RefusedChange,
 )
+from tests.engine.altered_provider import AlteredProvider
 from tests.harness.builders import SUBSCRIPTION
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.thorough import one_in
@@ -457,3 +458,20 @@ def test_reused_pool_name_is_no_renaming() -> None:
     web.run(3)
     assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (3, 4)} == {"blue"}
     assert web.plan.awaits_approval
+
+
+def test_outdated_list_after_a_renaming() -> None:
+    """A new process creates no VMs in place of those that the list still shows with the former name of their pool."""
+    web = RunningFleet(**pools(blue=2))
+    earlier = {vm.name: vm for vm in web.region.observe(web.fleet.ref).instances}
+    web.edit(**pools(NEW, front=3))
+    web.until(lambda: web.sent("create"))
+
+    def outdated(snapshot: ScaleSetSnapshot, by_name: bool) -> ScaleSetSnapshot:
+        listed = tuple(earlier.get(vm.name, vm) for vm in snapshot.instances)
+        return snapshot if by_name else replace(snapshot, instances=listed)
+
+    web.provider = AlteredProvider(web.provider, outdated)
+    web.new_process()
+    web.run(1)
+    assert web.names("create") == [vm(3)]
