@@ -83,6 +83,8 @@ CONFIRMATIONS = (
     Confirmation(confirmations.needs_removals, confirmations.read_removals),
     # A scale set that seems to be missing may exist in another resource group.
     Confirmation(confirmations.needs_same_name, confirmations.read_same_name),
+    # The list may show the former pool of VMs after a renaming, and then others would be created in their place.
+    Confirmation(confirmations.needs_removed_pools, confirmations.read_removed_pools),
     # The list may show VMs that no longer exist, and then too many others would be deleted (decision 0018).
     Confirmation(confirmations.needs_each_member, confirmations.read_each_member),
     # Last, because the others change which VMs are deleted. So does each protected VM that is found.

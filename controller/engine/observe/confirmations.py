@@ -51,13 +51,30 @@ async def read_same_name(
     return replace(observation, observed=replace(observation.observed, same_name=found))
 
 
+def needs_removed_pools(
+    _context: PassContext, observation: FleetObservation, planned: Plan
+) -> bool:
+    """Whether the plan creates VMs while others have the tag of a pool that is not in the spec."""
+    return bool(planned.creates and _in_removed_pools(observation))
+
+
+async def read_removed_pools(
+    context: PassContext, observation: FleetObservation, _planned: Plan
+) -> FleetObservation:
+    """Read the VMs of removed pools by name, with one request for each. Raises ``ProviderError``."""
+    fleet, observed, names = observation.fleet, observation.observed, _in_removed_pools(observation)
+    observed = await observe_each_member(fleet, context.provider, context.clock, observed, names)
+    return replace(observation, observed=observed)
+
+
+def _in_removed_pools(observation: FleetObservation) -> list[str]:
+    in_spec = {None, *(pool.name for pool in observation.fleet.pools)}
+    return [vm.name for vm in observation.observed.owned if vm.pool not in in_spec]
+
+
 def needs_each_member(_context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
-    """Whether the plan deletes VMs or takes them out of service now, or creates some for a pool that others may have joined."""
-    fleet, observed = observation.fleet, observation.observed
-    in_spec = {None, *(pool.name for pool in fleet.pools)}
-    # The list may still show the tag of a renamed pool.
-    may_have_joined = bool(planned.creates) and any(vm.pool not in in_spec for vm in observed.owned)
-    return may_have_joined or deletion_check.needs_fresh_observation(fleet, planned)
+    """Whether the plan deletes VMs or takes them out of service now."""
+    return deletion_check.needs_fresh_observation(observation.fleet, planned)
 
 
 async def read_each_member(

@@ -295,14 +295,14 @@ async def observe_orphans(
 
 
 async def observe_each_member(
-    fleet: Fleet, provider: Provider, clock: Clock, observed: Observed
+    fleet: Fleet, provider: Provider, clock: Clock, observed: Observed, only: Sequence[str] = ()
 ) -> Observed:
-    """Read each managed VM by name, because the VM list may lag behind deletions.
+    """Read each managed VM by name, or ``only`` these, because the VM list may lag behind deletions.
 
     A scale-in planned with VMs that no longer exist would delete too many others. Returns ``observed`` itself if the
     list was right, so that its plan is not made again. Raises ``ProviderError``.
     """
-    names = [member.name for member in observed.owned]
+    names = only or [member.name for member in observed.owned]
     found = await observe_members(fleet, provider, clock, names=names)
     fresh = extensions.as_owned_by(fleet, update_members(fleet.ref, observed, found, names))
     return observed if _vm_facts(fresh) == _vm_facts(observed) else fresh

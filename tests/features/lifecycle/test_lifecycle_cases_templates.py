@@ -475,3 +475,19 @@ def test_outdated_list_after_a_renaming() -> None:
     web.new_process()
     web.run(1)
     assert web.names("create") == [vm(3)]
+
+
+def test_removed_pool_costs_few_reads() -> None:
+    """While a removed pool waits for its approval, a creation in another pool does not read each VM of the fleet."""
+    spec = pools(web=9, old=1)
+    spec["pools"][1] |= {"sizes": ["Standard_E2s_v5"], "template": template(NEW)}
+    web, read = RunningFleet(**spec), set[str]()
+
+    def noted(snapshot: ScaleSetSnapshot, by_name: bool) -> ScaleSetSnapshot:
+        read.update(vm.tags[tags.POOL] for vm in snapshot.instances if by_name)
+        return snapshot
+
+    web.provider = AlteredProvider(web.provider, noted)
+    web.edit(update={"maxSurge": 2}, **pools(web=10))
+    web.one_pass()
+    assert (len(web.sent("create")), read) == (1, {"old"})
