@@ -154,9 +154,11 @@ def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
     )
     usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
     for rollout in plan.rollouts:
-        is_assumed = rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST
-        if is_assumed and rollout.held and rollout.desired:
-            # Unlike a pause that a person has asked for, nobody knows that it has to be ended. An emptied pool need not wait.
+        is_paused_by_lost_tags = (
+            rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST
+        )
+        if is_paused_by_lost_tags and rollout.held and rollout.desired:
+            # Unlike a pause that a person has asked for, nobody knows that it has to be ended.
             yield Prevented.PAUSED.value, rollout_notes.describe_all(plan)
         elif rollout.stuck:
             is_queued = rollout.state == rollout_notes.WAITING

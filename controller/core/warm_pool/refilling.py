@@ -150,7 +150,8 @@ def create_missing(warm_draft: WarmPoolDraft) -> None:
         warm_draft.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
     for found in (found for change in changes for found in change.blocked):
         # The fleet can do without warm VMs. But without a template, its next scale-out would get no VM either.
-        needs_edit = found.reason is Prevented.TEMPLATE_UNKNOWN and found.until is None
+        may_pass = found.until is not None or context.observed.versions_error
+        needs_edit = found.reason is Prevented.TEMPLATE_UNKNOWN and not may_pass
         detail = f"for the warm pool: {found.detail}"
         draft.blocked.append(replace(found, detail=detail, optional=not needs_edit))
 

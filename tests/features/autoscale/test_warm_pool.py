@@ -32,6 +32,7 @@ from providers.simulated.world.scenario import (
     CreationOutcome,
     TemplateOutcome,
 )
+from tests.features.lifecycle.test_lifecycle_rollback import UnreadableStore
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
@@ -436,3 +437,21 @@ def test_lost_template_stalls_an_empty_pool() -> None:
     web.edit(autoscale=autoscale(least=0, warm={"members": 1}))
     web.run(10)
     assert web.stalled == "TemplateUnknown"
+
+
+def test_unreadable_store_stalls_no_warm_pool() -> None:
+    """While the earlier template only cannot be read, a missing warm VM needs no edit: it is created when the store answers."""
+    web = ScalingFleet(1, autoscale=autoscale(least=0), update=quick(onFailure="Pause"))
+    web.reach(1)
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "Paused")
+    web.needs = 0
+    web.until(lambda: not web.vms)
+    working, web.services = web.services, replace(web.services, templates=UnreadableStore())
+    web.new_process()
+    web.edit(autoscale=autoscale(least=0, warm={"members": 1}))
+    web.run(3)
+    assert ("TemplateUnknown" in web.waits, web.stalled) == (True, None)
+    web.services = working
+    web.until(lambda: web.deallocated)

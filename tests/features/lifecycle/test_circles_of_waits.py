@@ -401,7 +401,7 @@ def test_vms_joining_empty_pool_get_replaced() -> None:
 
 
 def test_dead_vm_goes_for_its_successor() -> None:
-    """A dead VM whose successor serves is deleted, although its pool lacks others that it cannot get."""
+    """A dead VM is deleted once one that serves has the tag of its successor, although its pool lacks others that it cannot get."""
     web = RunningFleet(replicas=4, repair={"graceMinutes": 1, "actions": ["Replace"]})
     web.skip(120)
     web.scenario(capacity=(CapacityLimit(0),))
