@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -24,6 +25,7 @@ from tests.harness.simulation.moments import (
     least_cost,
     pool_of,
     protected_by,
+    recorded_count,
     slot_number,
     version_in,
     with_fewest_vms,
@@ -238,6 +240,11 @@ def large_edits_are_approved(
     is_on_its_way = approval_tokens.parse(moments[0].set_tags.get(tags.APPROVED)).since is not None
     if is_old_vm or (fleet.pools[0].autoscale and is_on_its_way):
         had = min([had, *_last_approved(world.specs_of(change.ref), moments[0])])
+    elif any(not pool.autoscale and recorded_count(pool, moments[0]) for pool in fleet.pools):
+        # An override only delays an edit that was approved meanwhile, unless a later spec has wanted the VMs back.
+        specs = world.specs_of(change.ref)
+        since = dropwhile(lambda spec: not list(_last_approved([spec], moments[0])), specs)
+        had = min(had, max((sum(map(_left_by_edit, spec.pools)) for spec in since), default=had))
     if had - left > 10 and (had - left) * 100 > 30 * had:
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
