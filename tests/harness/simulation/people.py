@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 from controller.core.model.reasons import Prevented
 from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, SLOT, owner_mark
 from controller.spec.values import Action
-from providers.base import Health, PowerOperation
+from providers.base import Health, PowerOperation, Priority
 from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.ground_truth import SET_UP_SECONDS
-from tests.harness.simulation.moments import version_of
+from tests.harness.simulation.moments import pool_of, version_of
 from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
@@ -123,15 +123,23 @@ class People:
             needs_template = obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref)
             if needs_template:
                 world.events.correct_template(ref)
-            # No template helps a quorum above its cost limit, whose rollouts wait.
-            is_quorum = bool(world.desired[ref.name].traits.quorum)
-            may_need_room = (is_quorum and obstacle == "CostLimit") or not needs_template
+            may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
             elif again and obstacle == "DomainCap":
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
+
+    def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
+        """Whether no template helps: a quorum is above its cost limit, or the Regular successors of Spot VMs would be."""
+        world, desired = self._world, self._world.desired[ref.name]
+        if obstacle != "RolloutStuck":
+            return bool(desired.traits.quorum) and obstacle == "CostLimit"
+        fleet, vms = world.spec_of(ref), world.checker.moment(ref).members.values()
+        pools = (pool_of(fleet, vm) for vm in vms if fleet and vm.priority is Priority.SPOT)
+        has_dearer = any(pool and pool.spot is None for pool in pools)
+        return has_dearer and bool(self._waiting(ref, Prevented.COST_LIMIT))
 
     def approve_specs(self) -> None:
         """Commit approvals of everything that the specs ask for."""
