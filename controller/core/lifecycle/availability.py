@@ -322,7 +322,10 @@ def _first_seen(context: PlanningContext, member: Member, finding: _Finding) -> 
     """Return since when a VM is known not to be available; None if no time counts against it."""
     down, unconfirmed = _known_times(context)
     # For a backend pool, time counts only while the probe fails and others pass it, which the reading of the pool has noted.
-    if finding.kind is _Kind.AWAITED or finding.source is AvailabilitySource.BACKEND_HEALTH:
+    if finding.source is AvailabilitySource.BACKEND_HEALTH:
+        failing = backend_health.failing_probe(context) | context.unreached
+        return down.get(member.name) if member.name in failing else None
+    if finding.kind is _Kind.AWAITED:
         return down.get(member.name)
     if finding.kind is _Kind.BUSY and finding.source is AvailabilitySource.AZURE:
         return unconfirmed.get(member.name, context.now)  # It may have been off until now.

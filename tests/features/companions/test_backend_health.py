@@ -54,6 +54,21 @@ def test_unreachable_template_is_rolled_back() -> None:
     assert sorted(fleet.vms) == [vm(1), vm(2), vm(3)]
 
 
+def test_unread_pool_continues_no_failure() -> None:
+    """A new VM that has recovered does not fail by the recorded time of its illness, only because its backend pool cannot be read."""
+    fleet = CompanionFleet(update=quick())
+    fleet.edit(NEW)
+    fleet.until(lambda: fleet.sent("install"))
+    fleet.region.make_unhealthy(vm(4))
+    fleet.new_process()
+    fleet.run(2)
+    fleet.skip(10)
+    fleet.scenario(unhealthy=())
+    fleet.fail("unavailable")
+    fleet.run(5)
+    assert (fleet.sent("delete"), fleet.rollout.failed) == ([], 0)
+
+
 def test_rollout_repairs_unreachable_vms() -> None:
     """E6: A rollout replaces VMs that all fail the probe by VMs that pass it."""
     fleet = CompanionFleet(update=quick())
