@@ -63,8 +63,10 @@ def others_not_frozen(truth: GroundTruth, process: Process, ref: ScaleSetRef, fr
     if freeze not in _OWN_SPEC_REASONS or commit is None or truth.world.second_repository.commits:
         return
     specs = truth.world.repository.specs_of(commit)
-    # A second spec may claim the scale set while its own spec is truncated before the name of the set.
-    if ref.name in {one.name for one in specs.broken}:
+    # A second spec may claim the scale set while its own spec is truncated before the name of the set, or of the fleet.
+    broken, valid = ({one.name for one in group} for group in (specs.broken, specs.fleets))
+    is_unnamed = freeze == FreezeReason.CLAIMED_TWICE and None in broken and ref.name not in valid
+    if ref.name in broken or is_unnamed:
         return
     if ref.id.lower() in {one.ref.id.lower() for one in specs.fleets}:
         truth.world.report("I15", f"{ref.name} is frozen ({freeze}) although its spec is valid")
