@@ -271,8 +271,7 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     if progress is None or progress.state is not State.ROLLING or progress.pause:
         return False
     # ``rollout restart`` begins the trial again, with new VMs.
-    restarted = {name for name in members if (serial_of(name) or 0) < progress.oldest}
-    trying = members.keys() - it.outdated - world.checker.adopted - restarted
+    trying = members.keys() - it.outdated - world.checker.adopted - _to_restart(it, pool)
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
     # A VM whose change in place a hold has stopped halfway does not show whether the whole template works.
     halted = {
@@ -285,6 +284,13 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     has_way_back = progress.good != progress.target and not world.may_lack_templates
     others_work = it.now.members.keys() - trying <= it.now.proven
     return is_bad and is_tried and has_way_back and others_work and not it.lost_records
+
+
+def _to_restart(it: Situation, pool: Pool) -> set[str]:
+    """Return the members that ``rollout restart`` has yet to replace."""
+    progress = it.now.rollout(pool)
+    oldest = progress.oldest if progress and progress.state is State.ROLLING else 0
+    return {name for name in it.members_of(pool) if (serial_of(name) or 0) < oldest}
 
 
 def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
@@ -348,13 +354,17 @@ def _has_disk_in_excluded_zone(it: Situation) -> bool:
 
 
 def _successor_lacks_room(it: Situation) -> bool:
-    if it.outdated and _has_disk_in_excluded_zone(it):
+    pools = [
+        pool
+        for pool in it.fleet.pools
+        if it.outdated & it.members_of(pool).keys() or _to_restart(it, pool)
+    ]
+    if pools and _has_disk_in_excluded_zone(it):
         return True
     quotas = it.world.lasting.quotas
     return any(
         "cores" in quotas or (SCARCE_FAMILY in quotas and version_in(pool).has_scarce_size)
-        for pool in it.fleet.pools
-        if it.outdated & it.members_of(pool).keys()
+        for pool in pools
     )
 
 
