@@ -362,3 +362,16 @@ def test_surplus_slot_needs_no_restart() -> None:
     web.skip(15)
     web.edit(replicas=1, operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
     assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_substitutes_enlarge_no_later_edit() -> None:
+    """A small scale-in needs no approval because the substitutes of a withdrawn operation were deleted shortly before."""
+    web = RunningFleet(
+        replicas=8, update=quick(maxSurge="100%", steps=[]), drain={"timeoutMinutes": 1}
+    )
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.vms) == 16)
+    web.edit(operations=None)
+    web.until(lambda: len(web.vms) == 8)
+    web.edit(replicas=5)
+    assert stall_before(web, lambda: web.last.converged) is None
