@@ -323,7 +323,7 @@ def _first_seen(context: PlanningContext, member: Member, finding: _Finding) -> 
     down, unconfirmed = _known_times(context)
     # For a backend pool, time counts only while the probe fails and others pass it, which the reading of the pool has noted.
     if finding.source is AvailabilitySource.BACKEND_HEALTH:
-        failing = backend_health.failing_probe(context) | context.unreached
+        failing = backend_health.at_fault(context) | context.unreached
         return down.get(member.name) if member.name in failing else None
     if finding.kind is _Kind.AWAITED:
         return down.get(member.name)

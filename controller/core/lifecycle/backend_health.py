@@ -322,6 +322,11 @@ def failing_probe(context: PlanningContext) -> set[str]:
     return set(context.memory.companions.down_since) if context.memory.companions else set()
 
 
+def at_fault(context: PlanningContext) -> frozenset[str]:
+    """Return the new VMs that fail a probe which the older ones pass."""
+    return context.memory.companions.at_fault if context.memory.companions else frozenset()
+
+
 def unreached(context: PlanningContext) -> frozenset[str]:
     """Return the VMs of an abandoned template or migration that get no traffic, so that they cannot stand in for others."""
     memory = context.memory.companions

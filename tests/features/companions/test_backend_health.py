@@ -69,6 +69,21 @@ def test_unread_pool_continues_no_failure() -> None:
     assert (fleet.sent("delete"), fleet.rollout.failed) == ([], 0)
 
 
+def test_probe_outage_continues_no_failure() -> None:
+    """A new VM that has recovered does not fail by the recorded time of its illness while all VMs fail the probe."""
+    fleet = CompanionFleet(update=quick())
+    fleet.edit(NEW)
+    fleet.until(lambda: fleet.sent("install"))
+    fleet.region.make_unhealthy(vm(4))
+    fleet.new_process()
+    fleet.run(2)
+    fleet.skip(10)
+    fleet.scenario(unhealthy=(), failed_probes=(FailedProbe(image=OLD), FailedProbe(image=NEW)))
+    fleet.missing = 3
+    fleet.run(5)
+    assert (fleet.sent("delete"), fleet.rollout.failed) == ([], 0)
+
+
 def test_rollout_repairs_unreachable_vms() -> None:
     """E6: A rollout replaces VMs that all fail the probe by VMs that pass it."""
     fleet = CompanionFleet(update=quick())
