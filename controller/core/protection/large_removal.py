@@ -216,10 +216,10 @@ def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
 
 
 def _count_places(fleet: Fleet, observed: Observed, now: datetime) -> int:
-    """As ``_count``, but a VM and its successor count once, so that the end of the work on it is no removal."""
+    """As ``_count``, but a marked VM and its successor count once. Without the mark, a spec may have wanted both meanwhile."""
     active = _active(fleet, observed, now)
     doubled = {vm.name for vm in active} & {vm.instance.tags.get(REPLACES) for vm in active}
-    return _count(fleet, observed, now) - len(doubled)
+    return _count(fleet, observed, now) - len(doubled & records_by_name(observed).keys())
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
