@@ -199,7 +199,7 @@ def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
         for name, vm in now.members.items()
         if world.lasting.locked or name in held
         if vm.life.phase is Phase.CREATE_FAILED
-        or (vm.life.phase is Phase.DEALLOCATED and vm.eviction_policy == "Deallocate")
+        or (vm.life.phase in _WITHOUT_HOST and vm.eviction_policy == "Deallocate")
     )
     others = {name: vm for name, vm in now.vms.items() if name not in remains}
     return Situation(world, fleet, replace(now, vms=others, drained=now.drained - remains), remains)
