@@ -139,8 +139,10 @@ def must_wait(
         return True
     members = _count(fleet, observed, now)
     before = max(members, record.before_now(now))
-    gone = max(0, record.before_now(now) - _count_places(fleet, observed, now))
-    removed = min(gone + requested, max(requested, before - _left(fleet, observed)))
+    removed = min(
+        before - members + requested,
+        max(requested, before - _left(fleet, observed)),
+    )
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 
@@ -158,7 +160,7 @@ def new_tag_value(
     elif approval is not None and waits and (approval.in_large_removal or observed.others):
         new = _with_waiting(found, approval.token, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
-        new = _with_deletion(found, _count_places(fleet, observed, now), now)
+        new = _with_deletion(found, _count(fleet, observed, now), now)
     else:
         new = replace(found, waiting="", waiting_since=None)
     return format_record(new) if new != found else ""
@@ -213,13 +215,6 @@ def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
     own = len(_active(fleet, observed, now))
     added = only_for_overrides(fleet, observed, count_members(fleet, observed))
     return own + old_vms_in_place(fleet, observed, own) - added
-
-
-def _count_places(fleet: Fleet, observed: Observed, now: datetime) -> int:
-    """As ``_count``, but a marked VM and its successor count once. Without the mark, a spec may have wanted both meanwhile."""
-    active = _active(fleet, observed, now)
-    doubled = {vm.name for vm in active} & {vm.instance.tags.get(REPLACES) for vm in active}
-    return _count(fleet, observed, now) - len(doubled & records_by_name(observed).keys())
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:

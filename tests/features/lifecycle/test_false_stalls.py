@@ -362,29 +362,3 @@ def test_surplus_slot_needs_no_restart() -> None:
     web.skip(15)
     web.edit(replicas=1, operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
     assert stall_before(web, lambda: web.last.converged) is None
-
-
-def test_successors_enlarge_no_later_edit() -> None:
-    """A scale-in during a rollout records the size of the fleet without its successors, whose VMs no edit removes."""
-    drain = {"timeoutMinutes": 5}
-    web = RunningFleet(replicas=12, update=quick(maxSurge=4, steps=[]), drain=drain)
-    web.edit(NEW)
-    web.until(lambda: len(web.vms) == 16)
-    web.edit(replicas=8)
-    web.until(lambda: tags.SCALED_IN in web.tags)
-    assert web.tags[tags.SCALED_IN].startswith("12;")
-
-
-def test_kept_successors_hide_no_scale_in() -> None:
-    """Two scale-ins are added up, although the first deletes successors that a higher count had just kept."""
-    web = RunningFleet(
-        replicas=12, update=quick(maxSurge="100%", steps=[]), drain={"timeoutMinutes": 1}
-    )
-    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
-    web.until(lambda: len(web.vms) == 24)
-    web.edit(operations=None, replicas=24)
-    web.one_pass()
-    for replicas in (18, 12):
-        web.edit(replicas=replicas)
-        web.run(8)
-    assert (len(web.vms), web.stalled) == (18, "ApprovalNeeded")
