@@ -84,7 +84,7 @@ class _Growth:
         """Allow VMs that exist beside another one, before any new VM.
 
         A scale-in may keep any of them. So the most expensive come first, and a cheaper one adds no place after a refusal.
-        Neither does a Spot VM if the mix asks for a Regular one next.
+        A Spot VM adds none if the mix asks for a Regular one next, because that would get the place.
         """
         terms = self.allowed.terms
         kinds = {vm.name: new_vm(pool, vm.instance.size, vm.instance.priority) for vm in doubles}
@@ -112,7 +112,7 @@ class _Growth:
         found = self.allowed
         self.allowed = replace(found, kept=found.kept + found.vacant, vacant=Counter())
         while self.allowed.count(pool.name) < pool.count and pool.name not in self.refusals:
-            size, priority = self._next(pool)
+            size, priority = self._next_in_mix(pool)
             if refusal := self.allowed.refusal(pool, size, priority):
                 self.refusals[pool.name] = refusal
             else:
@@ -120,14 +120,14 @@ class _Growth:
 
     def _pays_for_mix(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the priority that the Spot mix asks for next, or costs at least as much as such a VM."""
-        size, priority = self._next(pool)
+        size, priority = self._next_in_mix(pool)
         own = new_vm(pool, member.instance.size, member.instance.priority)
         is_cheaper = self.allowed.terms.costs_more(
             Counter([own]), Counter([new_vm(pool, size, priority)])
         )
         return member.instance.priority is priority or not is_cheaper
 
-    def _next(self, pool: Pool) -> tuple[str, Priority]:
+    def _next_in_mix(self, pool: Pool) -> tuple[str, Priority]:
         """Return the cheapest size and the priority of the VM that the Spot mix of a pool asks for next."""
         present = self.allowed.priorities(pool.name)
         split = spot_mix.split_by_priority(pool, present, 1)

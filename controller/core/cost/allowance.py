@@ -58,10 +58,8 @@ class Allowance:
 
     def priorities(self, pool: str) -> Counter[Priority]:
         """Count the VMs and the vacancies of a pool by priority."""
-        found: Counter[Priority] = Counter()
-        for kind, number in (self.kept + self.vacant).items():
-            found[kind.vm.priority] += number * (kind.pool == pool)
-        return found
+        kinds = (self.kept + self.vacant).elements()
+        return Counter(kind.vm.priority for kind in kinds if kind.pool == pool)
 
     def vacancies(self, pool: Pool) -> Counter[Priority]:
         """Count the vacancies of a pool."""

@@ -235,12 +235,9 @@ def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     pool = context.pools[name]
     missing = budget_of(context.fleet, pool).missing
     is_down, successor = context.health[name] is Answer.NO, successors(context).get(name)
-    if (
-        is_down
-        and successor not in ledger.admitted
-        and context.serving.get(successor or "") is Answer.YES
-    ):
-        return None  # Whatever else its pool lacks, this VM does not make up for that.
+    successor_serves = successor is not None and context.serving[successor] is Answer.YES
+    if is_down and successor_serves and successor not in ledger.admitted:
+        return None  # A dead VM does not make up for the other VMs that its pool lacks.
     if is_down and name not in context.decisions.replacing:
         # Other work has the surge, and may be waiting for this pool. The next VM follows when this one has a successor.
         missing = max(1, missing)

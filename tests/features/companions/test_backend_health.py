@@ -54,8 +54,8 @@ def test_unreachable_template_is_rolled_back() -> None:
     assert sorted(fleet.vms) == [vm(1), vm(2), vm(3)]
 
 
-def test_unread_pool_continues_no_failure() -> None:
-    """A new VM that has recovered does not fail by the recorded time of its illness, only because its backend pool cannot be read."""
+def with_long_unhealthy_new_vm() -> CompanionFleet:
+    """A rollout whose scale set records that its first new VM has been down for longer than the deadline."""
     fleet = CompanionFleet(update=quick())
     fleet.edit(NEW)
     fleet.until(lambda: fleet.sent("install"))
@@ -63,6 +63,12 @@ def test_unread_pool_continues_no_failure() -> None:
     fleet.new_process()
     fleet.run(2)
     fleet.skip(10)
+    return fleet
+
+
+def test_unread_pool_continues_no_failure() -> None:
+    """A new VM that has recovered does not fail by the recorded time of its illness, only because its backend pool cannot be read."""
+    fleet = with_long_unhealthy_new_vm()
     fleet.scenario(unhealthy=())
     fleet.fail("unavailable")
     fleet.run(5)
@@ -71,13 +77,7 @@ def test_unread_pool_continues_no_failure() -> None:
 
 def test_probe_outage_continues_no_failure() -> None:
     """A new VM that has recovered does not fail by the recorded time of its illness while all VMs fail the probe."""
-    fleet = CompanionFleet(update=quick())
-    fleet.edit(NEW)
-    fleet.until(lambda: fleet.sent("install"))
-    fleet.region.make_unhealthy(vm(4))
-    fleet.new_process()
-    fleet.run(2)
-    fleet.skip(10)
+    fleet = with_long_unhealthy_new_vm()
     fleet.scenario(unhealthy=(), failed_probes=(FailedProbe(image=OLD), FailedProbe(image=NEW)))
     fleet.missing = 3
     fleet.run(5)
