@@ -286,7 +286,8 @@ def _with_results(
     image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
     results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
     is_settled = all(_is_settled(context, pool, progress[pool.name]) for pool in pools)
-    lowest = min((one.image for one in own if one.image), key=order, default="")
+    reached = (_reached(context, pool, progress[pool.name]) for pool in pools)
+    lowest = min(filter(None, reached), key=order, default="")
     if is_settled and lowest:
         results.setdefault(lowest, Result.PROVEN)
     found = {one.version: one for one in _entries(context, pools[0])}
@@ -300,6 +301,14 @@ def _with_results(
         if one.result is not Result.SEEN or order(one.version) > passed
     )
     return image_history.of_image(kept, image)
+
+
+def _reached(context: PlanningContext, pool: Pool, progress: Progress) -> str:
+    """Return the version of a pool. If its edit waits for a first VM, it keeps no other fleet from the version that is due."""
+    is_edit = progress.state is State.ROLLING and not (progress.is_followed or progress.pause)
+    if is_edit and progress.image and _is_settled(context, pool, progress):
+        return _due(context, pool, progress.image) or progress.image
+    return progress.image
 
 
 def _is_settled(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -364,6 +364,20 @@ def test_empty_pool_settles_on_a_version() -> None:
     world.until(lambda: world.images("prod") == [V1])
 
 
+def test_edited_empty_pool_holds_no_version() -> None:
+    """A first wave whose edit has no VM to be tried on does not keep a new version from the second."""
+    world = _dev_and_prod()
+    world.edit("dev", replicas=0)
+    world.converge("dev")
+    world.edit("dev", template=template("latest", userData={"inline": "edited"}))
+    world.run(5)
+    world.region.publish_image(V1)
+    world.skip(1)
+    world.run(5)
+    world.skip(31)
+    world.until(lambda: world.images("prod") == [V1])
+
+
 def test_return_to_image_after_lost_templates() -> None:
     """After an edit to another image and back, the VMs get no version that is too young."""
     web, first = _web()
