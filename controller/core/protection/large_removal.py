@@ -120,11 +120,11 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         return Removal(groups, members, 0)
     before = max(members, record.before_now(now))
     outside, protected = _count_kept(fleet, observed, now)
-    removed = before - outside - max(protected, left - _still_to_go(fleet, observed))
-    if not fleet.absent:
-        # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
-        removed -= min(max(0, members - left), _count_replaced(fleet, observed, now))
-    return Removal(groups, before, max(0, removed))
+    staying = outside + max(protected, left - _still_to_go(fleet, observed))
+    # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
+    additional = 0 if fleet.absent else _count_replaced(fleet, observed, now)
+    places = members - min(max(0, members - left), additional)
+    return Removal(groups, before, max(0, max(places, record.before_now(now)) - staying))
 
 
 def must_wait(
@@ -137,12 +137,13 @@ def must_wait(
     # Approvals of other fleets make the sums smaller. That must not release this one.
     if record.waiting in approval_tokens.deletion_tokens(fleet, used.count, _OF_NUMBERS):
         return True
-    members = _count(fleet, observed, now)
-    before = max(members, record.before_now(now))
-    removed = min(
-        before - members + requested,
-        max(requested, before - _left(fleet, observed)),
+    members, recorded = _count(fleet, observed, now), record.before_now(now)
+    before = max(members, recorded)
+    # Successors, needed or not, would hide as many of the VMs that are gone.
+    gone = (
+        max(0, recorded - members + len(_with_successor(fleet, observed, now))) if recorded else 0
     )
+    removed = min(gone + requested, max(requested, before - _left(fleet, observed)))
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 
@@ -160,7 +161,9 @@ def new_tag_value(
     elif approval is not None and waits and (approval.in_large_removal or observed.others):
         new = _with_waiting(found, approval.token, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
-        new = _with_deletion(found, _count(fleet, observed, now), now)
+        # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
+        doubled = _with_successor(fleet, observed, now) & records_by_name(observed).keys()
+        new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
     else:
         new = replace(found, waiting="", waiting_since=None)
     return format_record(new) if new != found else ""
@@ -215,6 +218,12 @@ def _count(fleet: Fleet, observed: Observed, now: datetime) -> int:
     own = len(_active(fleet, observed, now))
     added = only_for_overrides(fleet, observed, count_members(fleet, observed))
     return own + old_vms_in_place(fleet, observed, own) - added
+
+
+def _with_successor(fleet: Fleet, observed: Observed, now: datetime) -> set[str]:
+    """Return the VMs for which another one was created that exists too."""
+    active = _active(fleet, observed, now)
+    return {vm.name for vm in active} & {vm.instance.tags.get(REPLACES, "") for vm in active}
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:

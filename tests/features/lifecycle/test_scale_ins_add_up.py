@@ -53,3 +53,14 @@ def test_unused_substitutes_hide_no_scale_in() -> None:
     web.forget()
     web.run(8)
     assert (web.names("drain", "delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_successors_enlarge_no_later_edit() -> None:
+    """A scale-in during a rollout records the size of the fleet without its successors, whose VMs no edit removes."""
+    drain = {"timeoutMinutes": 5}
+    web = RunningFleet(replicas=12, update=quick(maxSurge=4, steps=[]), drain=drain)
+    web.edit(NEW)
+    web.until(lambda: len(web.vms) == 16)
+    web.edit(replicas=8)
+    web.until(lambda: tags.SCALED_IN in web.tags)
+    assert web.tags[tags.SCALED_IN].startswith("12;")
