@@ -36,6 +36,7 @@ from controller.core.protection.creation_stop import incomplete_template
 from controller.core.rollout import advance, outage, sources
 from controller.core.rollout.failures import progress_deadline
 from controller.core.scaling.kept_workers import is_switched_off
+from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action, Process
 from providers.base import PowerState
 
@@ -115,16 +116,17 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
         for cause in CAUSES
         for candidate in cause.find(context)
         if candidate.member.owned and candidate.member.name not in scaled_in
-        if not _waits_for_start(context, candidate)
+        if not _gets_no_successor(context, candidate)
     ]
 
 
-def _waits_for_start(context: PlanningContext, one: Candidate) -> bool:
-    """Whether a VM is to be deallocated, so that its replacement would delete it without a successor."""
-    if not context.fleet.scale_in.deallocates or one.reason not in _CAN_WAIT:
+def _gets_no_successor(context: PlanningContext, one: Candidate) -> bool:
+    """Whether a replacement that can wait would only delete a VM: it is to be deallocated, or its slot is not wanted."""
+    if one.reason not in _CAN_WAIT or one.action is not Action.REPLACE:
         return False
-    pool = context.pools.get(one.member.name)
-    return pool is not None and one.action is Action.REPLACE and is_switched_off(context, pool)
+    fleet, pool = context.fleet, context.pools.get(one.member.name)
+    is_off = fleet.scale_in.deallocates and pool is not None and is_switched_off(context, pool)
+    return is_off or has_surplus_slot(fleet, one.member.instance)
 
 
 def _rank(context: PlanningContext, candidate: Candidate) -> int:

@@ -21,7 +21,7 @@ from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.rollout import advance, failures, members, outage, second_try
-from controller.core.stateful.names import has_wanted_slot
+from controller.core.stateful.names import has_surplus_slot
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -353,7 +353,7 @@ def _staying(context: PlanningContext) -> Counts:
             member
             for member in context.by_phase.active
             if member.name not in context.lost and member.name not in _successors(context)
-            if not context.fleet.identity or has_wanted_slot(context.fleet, member.instance)
+            if not has_surplus_slot(context.fleet, member.instance)
         ),
     )
 

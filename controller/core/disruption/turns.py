@@ -24,7 +24,7 @@ from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, members, steps, versions
 from controller.core.rollout.failures import grace_period
-from controller.core.stateful.names import has_wanted_slot
+from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Cand
     if shortage is None:
         return candidate
     # The VM of a surplus slot needs nothing once it is deleted.
-    stays = not fleet.identity or has_wanted_slot(fleet, member.instance)
+    stays = not has_surplus_slot(fleet, member.instance)
     if stays and context.pools[member.name].count == 1 and floor.is_last(ledger, member):
         return candidate.hindered(_only_vm(candidate), Effect.HALTS, needs_person=True)
     if stays and no_majority and fleet.count == 2:

@@ -26,6 +26,7 @@ from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.protection.creation_stop import incomplete_template
+from controller.core.stateful.names import has_surplus_slot
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -90,7 +91,10 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     )
     # Without the adopted VM, the surplus would look like that of a scale-in which needs no approval.
     is_cause = adoption.surplus(context) and adoption.is_added(context, proposal.member)
-    if (is_replaced and not is_cause) or ledger.sizes[pool] <= ledger.wanted[pool]:
+    is_surplus = ledger.sizes[pool] > ledger.wanted[pool] or has_surplus_slot(
+        context.fleet, proposal.member.instance
+    )
+    if (is_replaced and not is_cause) or not is_surplus:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)

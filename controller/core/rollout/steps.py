@@ -27,6 +27,7 @@ from controller.core.protection import disruption_blockers, limits
 from controller.core.rollout import in_place, members
 from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
+from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action, Share, UpdateStep
 
 if TYPE_CHECKING:
@@ -81,7 +82,9 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
 
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
-    old = len(members.outdated(context, pool, progress))
+    outdated = members.outdated(context, pool, progress)
+    # The VM of a surplus slot is not among those that the step leaves for later.
+    old = sum(not has_surplus_slot(context.fleet, vm.instance) for vm in outdated)
     others = _unknown(context, pool, progress) + count_off(context, pool, progress)
     kept = _reachable(context, pool) - others - allowed(context.fleet, pool, progress)
     return max(0, old - max(0, kept))

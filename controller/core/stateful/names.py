@@ -113,6 +113,11 @@ def has_wanted_slot(fleet: Fleet, instance: Instance) -> bool:
     return slot is not None and any(slot.number <= pool.count for pool in pools)
 
 
+def has_surplus_slot(fleet: Fleet, instance: Instance) -> bool:
+    """Whether a fleet has slots, and a VM is in none that is wanted. Such a VM gets no successor."""
+    return fleet.identity is not None and not has_wanted_slot(fleet, instance)
+
+
 def slot_key(fleet: Fleet, instance: Instance) -> str:
     """Return the key of the slot of a VM; empty without one."""
     slot = slot_of(fleet.ref, instance) if fleet.identity else None

@@ -245,3 +245,38 @@ def test_moving_slot_keeps_the_spread(mode: str) -> None:
     web.ask(*(name for name, one in web.vms.items() if one.zone == "1"))
     web.run(60)
     assert (len(web.serving), web.zones["1"]) == (6, 1)
+
+
+def without_first_slot(replicas: int, **spec: Any) -> SlotFleet:
+    """A fleet whose first slot has lost its VM, and gets no new one because its disk is gone."""
+    web = SlotFleet(replicas=replicas, **spec)
+    web.missing = replicas
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.skip(15)
+    del web.region.world.documents[web.disk_id("web-slot1-lun0").lower()]
+    return web
+
+
+def test_surplus_slot_is_not_rolled_out() -> None:
+    """A VM that serves while a lower slot is empty is not deleted for a successor that its slot would never get."""
+    web = without_first_slot(2, update=quick(0, maxUnavailable=1))
+    web.edit(replicas=1, template=with_disks(NEW))
+    web.run(20)
+    assert web.serving == {vm(2)}
+
+
+def test_surplus_slot_widens_no_step() -> None:
+    """While an empty slot has the one place of the first step, no other gets a new VM with the earlier template."""
+    web = without_first_slot(3, update=quick(0, maxUnavailable=1))
+    web.edit(replicas=2, template=with_disks(NEW))
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "SlotUnusable")
+
+
+def test_surplus_slot_waits_for_approval() -> None:
+    """A request to replace the VM of a surplus slot does not delete it before the scale-in is approved."""
+    web = without_first_slot(16)
+    web.edit(replicas=2)
+    web.ask(vm(3))
+    web.run(20)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
