@@ -19,7 +19,7 @@ from controller.core.placement import spot_mix
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.rollout import versions
 from controller.core.scaling.substitutes import find_doubles
-from controller.core.stateful.names import has_wanted_slot
+from controller.core.stateful.names import has_surplus_slot, has_wanted_slot
 from controller.core.warm_pool import record as warm_pool
 from providers.base import Priority
 
@@ -207,7 +207,14 @@ def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
 
 
 def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member]) -> Allowance:
-    terms, names = fleet.terms, [one.name for one in members]
+    terms, counted = fleet.terms, list(members)
+    names = [one.name for one in counted]
+    # The VM of a surplus slot fills no other.
+    in_place = Counter(
+        fleet.counted[one.name].pool
+        for one in counted
+        if not has_surplus_slot(context.fleet, one.instance)
+    )
     present = Counter(fleet.counted[name] for name in names)
     warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
     recorded = fleet.recorded - warm
@@ -219,12 +226,14 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
-        vacant += _first(terms, before - own, min(pool.count, before.total()) - chosen.total())
+        filled = min(chosen.total(), in_place[pool.name])
+        vacant += _first(terms, before - own, min(pool.count, before.total()) - filled)
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     lost = Counter(fleet.actual[name].pool for name in context.lost.difference(names))
     for name, number in lost.items():
-        kept += _first(terms, _of_pool(recorded - kept - vacant, name), number)
+        before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
+        kept += _first(terms, before - taken, min(number, before.total() - taken.total()))
     room = min(context.fleet.count, recorded.total()) - kept.total() - vacant.total()
     released = _first(terms, recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)

@@ -12,8 +12,8 @@ from controller.core.cost.record import format_record, in_pool
 from controller.core.model import tag_values, tags
 from controller.core.model.prices import PricedVm
 from providers.base import Priority
-from providers.simulated.world.scenario import ZoneOutage
-from tests.features.cost.priced import PRICES, SMALL, PricedFleet
+from providers.simulated.world.scenario import HealthFault, ZoneOutage
+from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, pools, quick, template, vm
 
@@ -70,6 +70,34 @@ def test_slot_keeps_its_part() -> None:
     assert (web.one_pass().plan.steps, "CostLimit" in web.waits) == ((), True)
     web.run(5)
     assert sorted(one.tags[tags.SLOT] for one in web.vms.values()) == ["1", "2"]
+
+
+class _WithSurplus(PricedFleet):
+    def ceiling(self) -> int:
+        return 16
+
+
+def test_slot_returns_beside_surplus_ones() -> None:
+    """A slot gets its next VM although those of surplus slots, whose deletion is not approved, exceed the limit."""
+    web = _WithSurplus(16, replicas=16, identity={"keep": ["address"]})
+    web.edit(replicas=1, limits={"maxHourlyCost": 1})
+    web.one_pass()
+    web.lose(vm(1))
+    web.run(5)
+    assert (len(web.vms), web.stalled) == (16, "ApprovalNeeded")
+
+
+def test_partly_recovered_zone() -> None:
+    """A VM that stays lost when its zone returns shares one part with its substitute, which has another size."""
+    web = PricedFleet(6, replicas=6, repair={"graceMinutes": 2, "zoneLoss": "Grow"})
+    web.edit(replicas=7, sizes=[OTHER])
+    web.missing = 1
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage("2", now, now + 600))
+    web.until(lambda: len(web.serving) == 6 and len(web.vms) == 8)
+    web.region.add(HealthFault(min(web.vms.keys() - web.serving)))
+    web.run(40)
+    assert (len(web.vms), web.waits) == (6, {"CostLimit"})
 
 
 def test_lost_zone() -> None:
