@@ -6,10 +6,10 @@ Each attempt follows a grace period. The record of the VM stores the latest one,
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
-SECOND_TRY = timedelta(hours=1)
-"""A VM that was created in place of another one is not replaced before this age: the cause is probably not the VM."""
 
 _AGAIN = {Action.START: "a start", Action.RESTART: "a restart", Action.REDEPLOY: "a redeployment"}
 _LEVEL = {Action.START: 0, Action.RESTART: 0, Action.REDEPLOY: 1, Action.REPLACE: 2}

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+SECOND_TRY = timedelta(hours=1)
+"""A VM that was created in place of another one is not replaced before this age: the cause is probably not the VM."""
 MAX_FAILURES = 3
 FIRST_WAIT = timedelta(hours=2)
 _MAX_DOUBLINGS = 12

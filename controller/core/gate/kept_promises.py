@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, replace
-from datetime import timedelta
 from functools import reduce
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of
+from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.spec.values import Fleet, Pool
 
-_ON_TRIAL = timedelta(hours=1)
-"""For this long a new VM holds its place although it does not work, or a scale-in would create and delete VMs without a pause."""
+_ON_TRIAL = 2 * SECOND_TRY
+"""For this long a new VM holds its place although it does not work. Repair comes first, because it counts the vain attempts."""
 
 
 def is_broken(context: PlanningContext, member: Member) -> bool:

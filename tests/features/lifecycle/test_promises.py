@@ -17,6 +17,7 @@ from providers.simulated.world.scenario import (
     CallFailure,
     CallFault,
     CapacityLimit,
+    HealthFault,
     TemplateOutcome,
 )
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
@@ -230,6 +231,18 @@ def test_scale_in_moves_vms_first(edit: Any) -> None:
     assert all(done.zones.total() - max(done.zones.values()) >= 6 for done in web.passes)
     conditions = (found for done in web.passes for found in done.report.status.conditions)
     assert not any(found.type == "Stalled" and found.status == "True" for found in conditions)
+
+
+def test_moves_that_fail_are_reported() -> None:
+    """If each VM that a scale-in creates first turns unhealthy, the attempts are counted and end in a stall."""
+    repair = {"graceMinutes": 1, "actions": ["Replace"]}
+    web = Web(replicas=5, quorum={}, placement=TWO_ZONES, repair=repair)
+    web.region.add(HealthFault(zone="3"))
+    web.edit(replicas=3, placement=THREE_ZONES)
+    for _ in range(4):
+        web.run(15)
+        web.skip(50)
+    web.until(lambda: web.stalled == "NoProgress", 30)
 
 
 def test_scale_in_waits_for_needed_zone() -> None:
