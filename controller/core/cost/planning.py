@@ -226,8 +226,8 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
-        filled = min(chosen.total(), in_place[pool.name])
-        vacant += _first(terms, before - own, min(pool.count, before.total()) - filled)
+        empty = pool.count - min(chosen.total(), in_place[pool.name])
+        vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     lost = Counter(fleet.actual[name].pool for name in context.lost.difference(names))

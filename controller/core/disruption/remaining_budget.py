@@ -257,9 +257,9 @@ class RemainingBudget:
 
 
 def _leaves_gap(context: PlanningContext, one: Candidate) -> bool:
-    """Whether a surplus VM would take the place of this one, although it is in a fuller domain."""
+    """Whether a surplus VM would take the place of this one, although it is in a fuller domain. It never takes a slot."""
     member, pool = one.member, context.pools[one.member.name]
-    if not one.is_scheduled or one.action is not Action.REPLACE:
+    if context.fleet.identity or not one.is_scheduled or one.action is not Action.REPLACE:
         return False
     counts, fullest = context.cached(
         (_leaves_gap, pool.name), lambda facts: _with_surplus(facts, pool)

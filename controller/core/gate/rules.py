@@ -264,7 +264,8 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     trial = ledger.on_trial.get(pool.name)
     # The room of a VM that this plan deletes goes to a successor in the next one.
     freed = sum(context.pools.get(name) is pool for name in ledger.leaving)
-    has_room = 0 < pool.count < ledger.sizes[pool.name] + freed
+    # A slot has no room for a second VM, however many others are surplus.
+    has_room = not context.fleet.identity and 0 < pool.count < ledger.sizes[pool.name] + freed
 
     def works(name: str) -> bool:
         return context.health[name] is Answer.YES or name in ledger.counts.unseen

@@ -162,7 +162,7 @@ def new_tag_value(
         new = _with_waiting(found, approval.token, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
-        doubled = _with_successor(fleet, observed, now) & records_by_name(observed).keys()
+        doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
         new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
     else:
         new = replace(found, waiting="", waiting_since=None)
@@ -236,14 +236,15 @@ def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
     ]
 
 
+def _being_replaced(observed: Observed) -> set[str]:
+    """Return the VMs whose marks ask for a successor. Those of a scale-in and requests that wait for their turn do not."""
+    records = records_by_name(observed).items()
+    return {name for name, record in records if not record.waits and record.reason in REPLACEMENTS}
+
+
 def _count_replaced(fleet: Fleet, observed: Observed, now: datetime) -> int:
     """Count the VMs that are being replaced, or that stay although their pool still has the additional VM for them."""
-    records = records_by_name(observed)
-    replaced = {
-        name
-        for name, record in records.items()
-        if not record.waits and record.reason in REPLACEMENTS
-    }
+    replaced = _being_replaced(observed)
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
     active = [one for one in observed.owned if classify(one.instance, now) not in LEAVING]
     unused = {one.instance.tags.get(REPLACES) for one in active} - replaced

@@ -13,6 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Reason
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.limits import is_observe_only
 
@@ -122,4 +123,7 @@ def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
     # Giving up a zone is an edit: it deletes the VMs there, with their disks.
     excluded = context.fleet.placement.excluded
     given_up = {vm.name for vm in members if vm.instance.zone in excluded}
-    return (replaced & context.disruption_records.keys()) | (substituted - given_up)
+    # The mark of a scale-in asks for no successor.
+    records = context.disruption_records.items()
+    marked = {name for name, record in records if record.reason is not Reason.SCALE_IN}
+    return (replaced & marked) | (substituted - given_up)

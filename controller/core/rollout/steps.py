@@ -83,11 +83,12 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
     outdated = members.outdated(context, pool, progress)
-    # The VM of a surplus slot is not among those that the step leaves for later.
-    old = sum(not has_surplus_slot(context.fleet, vm.instance) for vm in outdated)
     others = _unknown(context, pool, progress) + count_off(context, pool, progress)
     kept = _reachable(context, pool) - others - allowed(context.fleet, pool, progress)
-    return max(0, old - max(0, kept))
+    if kept <= 0:
+        return len(outdated)
+    # The VM of a surplus slot is not among those that the step leaves for later.
+    return max(0, sum(not has_surplus_slot(context.fleet, vm.instance) for vm in outdated) - kept)
 
 
 def _reachable(context: PlanningContext, pool: Pool) -> int:

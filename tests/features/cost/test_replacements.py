@@ -14,6 +14,7 @@ from controller.core.model.prices import PricedVm
 from providers.base import Priority
 from providers.simulated.world.scenario import HealthFault, ZoneOutage
 from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
+from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, pools, quick, template, vm
 
@@ -85,6 +86,18 @@ def test_slot_returns_beside_surplus_ones() -> None:
     web.lose(vm(1))
     web.run(5)
     assert (len(web.vms), web.stalled) == (16, "ApprovalNeeded")
+
+
+def test_resized_surplus_slot_frees_no_part() -> None:
+    """A fleet at its limit gets no further VM when a person resizes the locked VM of a surplus slot."""
+    web = _WithSurplus(3, identity={"keep": ["address"]})
+    web.lock(vm(3))
+    web.edit(replicas=2, limits={"maxHourlyCost": 2})
+    web.one_pass()
+    web.lose(vm(1))
+    resize(web, vm(3), OTHER)
+    web.run(10)
+    assert len(web.vms) == 2
 
 
 def test_partly_recovered_zone() -> None:

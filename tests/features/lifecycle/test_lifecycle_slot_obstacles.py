@@ -265,12 +265,34 @@ def test_surplus_slot_is_not_rolled_out() -> None:
     assert web.serving == {vm(2)}
 
 
+def test_surplus_slot_is_updated_last() -> None:
+    """A change in place reaches the locked VM of a surplus slot after the others, and the rollout ends."""
+    web = SlotFleet(update=quick(0, maxUnavailable=1))
+    web.lock(vm(3))
+    web.edit(replicas=2)
+    web.run(3)
+    web.edit(template=with_disks() | {"userData": {"inline": "second"}})
+    web.until(lambda: web.rollout.state == "Done", 60)
+    assert web.names("userData")[2:] == [vm(3)]
+
+
 def test_surplus_slot_widens_no_step() -> None:
     """While an empty slot has the one place of the first step, no other gets a new VM with the earlier template."""
     web = without_first_slot(3, update=quick(0, maxUnavailable=1))
     web.edit(replicas=2, template=with_disks(NEW))
     web.run(30)
     assert (web.names("delete"), web.stalled) == ([], "SlotUnusable")
+
+
+def test_locked_surplus_slot_stops_no_rollout() -> None:
+    """The wanted slots get a new image although a lock keeps the VM of a surplus slot."""
+    web = SlotFleet(replicas=4, update=quick(0, maxUnavailable=1))
+    web.lock(vm(4))
+    web.edit(replicas=3)
+    web.run(3)
+    web.edit(template=with_disks(NEW))
+    web.until(lambda: web.rollout.state == "Done", 60)
+    assert web.images[NEW] == 3
 
 
 def test_surplus_slot_waits_for_approval() -> None:
@@ -280,3 +302,15 @@ def test_surplus_slot_waits_for_approval() -> None:
     web.ask(vm(3))
     web.run(20)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+class _WithSurplus(SlotFleet):
+    def ceiling(self) -> int:
+        return 16
+
+
+def test_surplus_slots_keep_no_wanted_one() -> None:
+    """The last wanted slot gets a new image although the deletion of the surplus ones is not approved."""
+    web = _WithSurplus(replicas=16, update=quick(0, maxUnavailable=1))
+    web.edit(replicas=2, template=with_disks(NEW))
+    web.until(lambda: web.images[NEW] == 2, 60)

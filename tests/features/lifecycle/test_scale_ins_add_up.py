@@ -64,3 +64,33 @@ def test_successors_enlarge_no_later_edit() -> None:
     web.edit(replicas=8)
     web.until(lambda: tags.SCALED_IN in web.tags)
     assert web.tags[tags.SCALED_IN].startswith("12;")
+
+
+def test_drained_originals_hide_no_scale_in() -> None:
+    """Two scale-ins are added up, although the first drains VMs whose successors a higher count had just kept."""
+    web = RunningFleet(replicas=20, update=quick(maxSurge=4, steps=[]), drain={"timeoutMinutes": 1})
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.vms) == 24)
+    originals = list(web.disruption_records)
+    web.edit(operations=None, replicas=24)
+    web.one_pass()
+    for replicas in (16, 12):
+        web.edit(replicas=replicas, scaleIn={"remove": originals})
+        web.run(10)
+    assert (len(web.vms), web.stalled) == (16, "ApprovalNeeded")
+
+
+def test_drained_originals_are_recorded() -> None:
+    """A scale-in of six VMs is recorded, although three of them have successors that a higher count had just kept."""
+    web = RunningFleet(
+        replicas=12, update=quick(maxSurge="100%", steps=[]), drain={"timeoutMinutes": 1}
+    )
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: len(web.vms) == 24)
+    originals = sorted(web.disruption_records)[:3]
+    web.edit(operations=None, replicas=24)
+    web.one_pass()
+    for replicas in (18, 12):
+        web.edit(replicas=replicas, scaleIn={"remove": originals})
+        web.run(8)
+    assert (len(web.vms), web.stalled) == (18, "ApprovalNeeded")
