@@ -80,6 +80,9 @@ def _scheduled(
         # It is too late to lower the count, but it must not rise.
         left = _left_by_override(world, fleet, pool, moment)
         running = max(running, recorded_count(pool, moment) or 0, left)
+    elif not all(_has_same(spec, pool) for spec in world.specs_of(fleet.ref)):
+        # After an edit, the count falls only when a plan has found that this needs no approval.
+        running = max(running, _left_by_override(world, fleet, pool, moment))
     raised *= _applies(traits.schedule, at, later=-lead, earlier=-1)
     return low, max(raised, running)
 
