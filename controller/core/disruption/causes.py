@@ -121,12 +121,12 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
 
 
 def _gets_no_successor(context: PlanningContext, one: Candidate) -> bool:
-    """Whether a replacement that can wait would only delete a VM: it is to be deallocated, or its slot is not wanted."""
+    """Whether a replacement that can wait would only delete a VM: its pool wants none that runs, or its slot is not wanted."""
     if one.reason not in _CAN_WAIT or one.action is not Action.REPLACE:
         return False
-    fleet, pool = context.fleet, context.pools.get(one.member.name)
-    is_off = fleet.scale_in.deallocates and pool is not None and is_switched_off(context, pool)
-    return is_off or has_surplus_slot(fleet, one.member.instance)
+    pool = context.pools.get(one.member.name)
+    is_off = pool is not None and (not pool.count or is_switched_off(context, pool))
+    return is_off or has_surplus_slot(context.fleet, one.member.instance)
 
 
 def _rank(context: PlanningContext, candidate: Candidate) -> int:

@@ -706,6 +706,16 @@ def test_voters_pass_the_cap_one_by_one() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
+def test_broken_voters_free_the_cap() -> None:
+    """If the first two voters of another pool fail, they make room for those that the rollback creates."""
+    placement = {"zones": ["1", "2", "3"], "maxPerZone": 1}
+    web = Web(quorum={}, placement=placement, update=quick(0, maxSurge=1), **pools(a=3, b=0))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(**pools(NEW, a=0, b=3))
+    web.until(lambda: web.serving_by_pool()["b"] == 3)
+    assert web.images[NEW] == 0
+
+
 def test_growing_group_keeps_the_cap() -> None:
     """A surplus voter that has to stay until the group has grown counts against the cap of its zone."""
     placement = {"zones": ["1", "2", "3"], "maxPerZone": 2}
