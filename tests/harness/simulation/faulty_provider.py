@@ -124,6 +124,8 @@ class FaultyProvider(Middleware):
             world.record.calls += 1
             where = (ref.name,) if ref else ()
             world.record.line(world.now, process.name, what, *where, *names, outcome)
+            if ref is not None:
+                world.checker.follow_stored_conditions(process, ref)
         await pass_time(world.rng.uniform(0.01, 0.2))
         await process.checkpoint()
         return at, found

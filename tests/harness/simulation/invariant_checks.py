@@ -70,9 +70,9 @@ class InvariantChecker(GroundTruth):
         view = self.view(process, ref)
         view.pass_started_at = self.world.now
         view.true_counts.clear()
-        self._follow_stored_conditions(process, ref)
+        self.follow_stored_conditions(process, ref)
 
-    def _follow_stored_conditions(self, process: Process, ref: ScaleSetRef) -> None:
+    def follow_stored_conditions(self, process: Process, ref: ScaleSetRef) -> None:
         """Conditions also change between and during passes, when the process becomes unable to act."""
         service = self.world.controllers.services.get(process)
         state = service.store.fleet(ref.id.lower()) if service else None
@@ -89,7 +89,6 @@ class InvariantChecker(GroundTruth):
 
     def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
         """The region has answered an observation. Remember the true counts."""
-        self._follow_stored_conditions(process, ref)
         if self.world.observations_are_exact:
             self.view(process, ref).true_counts.append(self.counts(ref))
 
