@@ -63,7 +63,10 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         before = _of_former_name(context, pool, known) or before
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
-        if _predates_template(context, pool):
+        # If no pool is on record, one without VMs may have had the edit of the others.
+        has_vms = any(context.pool_of(vm) is pool for vm in context.observed.managed)
+        witnesses = [pool] if known or has_vms else context.fleet.pools
+        if any(_predates_template(context, witness) for witness in witnesses):
             # It counts as an edit, so that new VMs wait for earlier waves.
             idle = replace(idle, is_new=True, edit=next_edit(known))
         idle = adopted.with_baseline(context, pool, idle)

@@ -230,6 +230,18 @@ def test_edit_with_update_awaits_earlier_waves(way: str) -> None:
     assert (world.state("dev") == "Done") == (way == "wave")
 
 
+def test_empty_pool_shares_an_unrecorded_edit() -> None:
+    """A pool without VMs waits for the first wave if those of another pool show that an image came together with ``update``."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(a=1, b=0))
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", update=quick(5), **pools(NEW, a=1, b=0))
+    world.edit("prod", update=quick(0), **pools(NEW, a=1, b=1))
+    world.run(4)
+    assert world.images("prod") == [OLD]
+    world.until(lambda: world.images("prod") == [OLD, NEW], minutes=20)
+
+
 @pytest.mark.parametrize("then", ["restart", "edit"])
 def test_untried_template_is_no_fallback(then: str) -> None:
     """A rollout that waits for its wave does not scale out with the image that came together with ``update``."""
