@@ -7,6 +7,7 @@ it has the name of a deleted VM, and the tags that Azure copied from it. Only th
 from __future__ import annotations
 
 from dataclasses import replace
+from posixpath import dirname
 from typing import TYPE_CHECKING
 
 from controller.core.model import tags
@@ -70,8 +71,12 @@ def after_search(
 
     ``present`` are the names of existing VMs in lower case.
     """
-    unmarked = {one.id.lower() for one in listed if not tags.parse_orphan_mark(one.tags)}
+    is_marked = {one.id.lower(): bool(tags.parse_orphan_mark(one.tags)) for one in listed}
+    # Each type has a list of its own, and an empty one does not show that Azure has deleted anything.
+    types = set(map(dirname, is_marked))
     kept = tuple(
-        (one, vm) for one, vm in memory.owned_by_deleted if vm.lower() in present or one in unmarked
+        (resource, vm)
+        for resource, vm in memory.owned_by_deleted
+        if vm.lower() in present or not is_marked.get(resource, dirname(resource) in types)
     )
     return replace(memory, owned_by_deleted=kept)

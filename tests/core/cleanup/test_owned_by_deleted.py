@@ -215,6 +215,14 @@ def test_memory_ends_with_the_mark() -> None:
     assert still_there == memory
 
 
+def test_empty_list_ends_no_memory() -> None:
+    """A search that shows disks but no NIC at all does not show that Azure has deleted the NIC of a VM."""
+    nic = an_orphan(NIC)
+    memory = owned_by_deleted.note_deletions(Memory(), [a_member_with(a_disk("_a"), nic)])
+    after = owned_by_deleted.after_search(memory, frozenset(), [a_disk("_b")])
+    assert after.owned_by_deleted == ((nic.id.lower(), "web-000002"),)
+
+
 def test_mark_names_the_vm_and_the_owner() -> None:
     """The mark contains the time and the VM; the owner tag says which fleet made it."""
     found = marked_at(0, "web-000002")
