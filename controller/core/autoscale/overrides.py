@@ -16,6 +16,7 @@ from controller.core.autoscale.replicas import (
 )
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import State
+from controller.core.model.pools import assign_pools
 from controller.core.protection import limits
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.protection.requested_removal import old_vms
@@ -69,8 +70,10 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     # These count for no approval until they have their tags back.
     untagged = len(context.members_of(pool, context.unclaimed))
     existing[pool.name] += untagged
-    # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     total = counts.with_spare(context.fleet, pool, override.replicas)
+    joining = _joining(context, pool, total)
+    existing[pool.name] += joining
+    # A minimum deletes VMs too, if an edit that waits for approval has lowered the number.
     deleted = existing[pool.name] - max(total, pool.wanted.total * override.is_minimum)
     if limits.is_large_deletion(deleted, existing.total()):
         return (
@@ -79,13 +82,21 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
         )
     # The way back to ``replicas`` needs no approval, and without this pool the rest of an edit may need none either.
     surplus = existing[pool.name] - pool.wanted.left
-    will_wait = untagged > 0 and limits.is_large_deletion(surplus, existing.total())
+    will_wait = joining or (untagged > 0 and limits.is_large_deletion(surplus, existing.total()))
     if pool.autoscale or surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):
         return None
     return (
         f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "
         "for an edit that waits for approval"
     )
+
+
+def _joining(context: PlanningContext, pool: Pool, count: int) -> int:
+    """Count the VMs of removed pools that a pool with this count would take. Their deletion needs an approval."""
+    fleet, outside = context.fleet, context.by_phase.outside
+    pools = tuple(one.supposing(count) if one.name == pool.name else one for one in fleet.pools)
+    assigned = assign_pools(replace(fleet, pools=pools), context.observed.owned, context.now)
+    return sum(vm.name in assigned for vm in outside)
 
 
 def _old_vms_of(context: PlanningContext, pool: Pool) -> int:

@@ -271,6 +271,17 @@ def test_override_while_an_edit_waits(spec: Any, edit: Any, deleted: int) -> Non
     assert (consent or "").startswith(f"{deleted} of 16 VMs would be deleted when the override")
 
 
+def test_override_takes_a_removed_pool() -> None:
+    """An override needs consent if VMs of a removed pool would join for it, and be deleted at its end."""
+    web = ScalingFleet(**pools(a=3, b=1))
+    web.edit(**pools(renamed=0, b=1))
+    seen, now = web.preview(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    wanted = Override(2, now + timedelta(hours=1))
+    consent = overrides.needed_consent(context, context.fleet.pools[0], wanted)
+    assert (consent or "").startswith("2 of 3 VMs would be deleted when the override")
+
+
 @pytest.mark.parametrize(("replicas", "override"), [(1, 16), (16, 1)])
 def test_override_counts_vms_without_tags(replicas: int, override: int) -> None:
     """An override needs consent if it, or its end, would delete many VMs once these have their tags back."""
