@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from datetime import UTC
 from typing import TYPE_CHECKING
@@ -15,7 +16,7 @@ from controller.core.rollout import outage
 from controller.core.zone_loss import lost, tagging
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
     from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
@@ -77,9 +78,13 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
         if step.reason not in REPLACEMENTS or step.replaces == member.name
     ]
     named: set[str] = set()
+    beyond = _beyond_count(context, [step for _, step in creates], waiting)
     for index, step, member in sorted(pairs, key=lambda pair: _mismatch(*pair[1:])):
-        if named.isdisjoint((step.instance, member.name)):
+        # A VM of another priority stays an ordinary member if its pool lacks one.
+        fits = step.priority is member.instance.priority or beyond[step.pool] > 0
+        if fits and named.isdisjoint((step.instance, member.name)):
             named.update((step.instance, member.name))
+            beyond[step.pool] -= 1
             why = f"zone {member.instance.zone} has failed; {step.why}"
             substitute = replace(
                 step,
@@ -90,6 +95,17 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
                 substitute_for=lost.original_of(context, member),
             )
             draft.replace_step(index, substitute)
+
+
+def _beyond_count(
+    context: PlanningContext, creates: Sequence[Create], waiting: Sequence[Member]
+) -> Counter[str]:
+    """Count the new VMs that each pool would have too many if the lost VMs without a substitute came back."""
+    apart = {*context.lost, *context.decisions.replacing}
+    counted = (vm for vm in context.by_phase.active if creates and vm.name not in apart)
+    sizes = Counter(context.pools[vm.name].name for vm in (*counted, *waiting))
+    sizes.update(step.pool for step in creates)
+    return sizes - Counter({pool.name: pool.count for pool in context.fleet.pools})
 
 
 def _mismatch(step: Create, lost_member: Member) -> tuple[bool, bool]:

@@ -156,6 +156,19 @@ def test_substitute_has_priority_of_its_original(base: int) -> None:
     assert all(substitutes[name] is web.vms[name].priority for name in web.in_zone)
 
 
+def test_missing_spot_vm_is_no_substitute() -> None:
+    """Without quota for Regular substitutes, the Spot VMs that the fleet lacks anyway become ordinary members."""
+    web = Web(spot={"baseRegular": 6})
+    families = (size.family for size in web.last.observed.catalog.sizes.values())
+    web.scenario(quotas=dict.fromkeys(families, 0))
+    web.forget()
+    web.lose_zone()
+    web.run(5)
+    web.edit(replicas=8)
+    web.until(lambda: len(web.vms) == 8, 10)
+    assert not any(SUBSTITUTE_FOR in vm.tags for vm in web.vms.values())
+
+
 def test_stopped_vm_is_kept() -> None:
     """On the way back, a VM that a person has deallocated is not taken for the surplus one."""
     web = Web()
