@@ -81,9 +81,10 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
             f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
         )
     # The way back to ``replicas`` needs no approval, and without this pool the rest of an edit may need none either.
-    surplus = existing[pool.name] - pool.wanted.left
+    # Of the VMs of an autoscaled pool, only those that join are not left to demand.
+    surplus = joining if pool.autoscale else existing[pool.name] - pool.wanted.left
     will_wait = joining or (untagged > 0 and limits.is_large_deletion(surplus, existing.total()))
-    if pool.autoscale or surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):
+    if surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):
         return None
     return (
         f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "

@@ -282,6 +282,20 @@ def test_override_takes_a_removed_pool() -> None:
     assert (consent or "").startswith("2 of 3 VMs would be deleted when the override")
 
 
+def test_autoscaled_override_takes_a_removed_pool() -> None:
+    """An override of an autoscaled pool needs consent if VMs of a removed pool would join for it."""
+    spec = pools(b=1, a=3)
+    scaled = spec["pools"][0]
+    scaled["autoscale"] = autoscale(scaled.pop("replicas"), 10)
+    web = ScalingFleet(1, **spec)
+    web.edit(pools=[scaled])
+    seen, now = web.preview(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    wanted = Override(4, now + timedelta(hours=1))
+    consent = overrides.needed_consent(context, context.fleet.pools[0], wanted)
+    assert (consent or "").startswith("3 of 4 VMs would be deleted when the override")
+
+
 @pytest.mark.parametrize(("replicas", "override"), [(1, 16), (16, 1)])
 def test_override_counts_vms_without_tags(replicas: int, override: int) -> None:
     """An override needs consent if it, or its end, would delete many VMs once these have their tags back."""
