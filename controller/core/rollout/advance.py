@@ -33,7 +33,7 @@ from controller.core.rollout.progress import (
     key_of_pool,
     read_progress,
 )
-from controller.core.rollout.wave_turn import can_try, decide
+from controller.core.rollout.wave_turn import can_try, decide, lacks_turn
 from controller.core.rollout.wave_turn import new_tag_value as wave_value
 from controller.spec.values import Action, ReplacePolicy
 
@@ -196,14 +196,16 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
-    """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has no place for one."""
+    """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has its turn and no place for one."""
     if _is_back_untried(context, pool, progress):
         # Done would count as a trial of the template, and let later waves begin.
         progress = progress.as_idle(is_new=True)
     if not progress.is_untried:
         return progress
     is_proven = members.has_served(context, pool, pool)
-    return replace(progress, is_new=not is_proven and can_try(context, pool, progress))
+    # A pool can get a place before the earlier waves are complete.
+    is_open = can_try(context, pool, progress) or lacks_turn(context, progress)
+    return replace(progress, is_new=not is_proven and is_open)
 
 
 def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -67,6 +67,14 @@ def is_waiting(context: PlanningContext, progress: Progress) -> bool:
     return bool(record and record.status is Status.WAITING and _waits(progress, record.admitted))
 
 
+def lacks_turn(context: PlanningContext, progress: Progress) -> bool:
+    """Whether the waves have yet to admit an edit, also one that the scale set does not record yet."""
+    if context.observed.waves is None:
+        return is_waiting(context, progress)
+    record = stored_record(context)
+    return _waits(progress, record.admitted if record else _begun_before(context))
+
+
 def _waits(progress: Progress, admitted: int) -> bool:
     """An edit that is undone never waits. An untried one does, although it has started no rollout."""
     is_undone = progress.good == progress.target and not (progress.oldest or progress.is_new)

@@ -242,6 +242,20 @@ def test_empty_pool_shares_an_unrecorded_edit() -> None:
     world.until(lambda: world.images("prod") == [OLD, NEW], minutes=20)
 
 
+def test_pool_that_grows_later_waits_too() -> None:
+    """A pool that wants no VM when an image comes together with ``update`` still waits for the first wave when it grows."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(a=1, b=0))
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", update=quick(5), **pools(NEW, a=1, b=0))
+    world.edit("prod", update=quick(0), **pools(NEW, a=1, b=0))
+    world.run(1)
+    world.edit("prod", **pools(NEW, a=1, b=1))
+    world.run(3)
+    assert world.images("prod") == [OLD]
+    world.until(lambda: world.images("prod") == [OLD, NEW], minutes=20)
+
+
 @pytest.mark.parametrize("then", ["restart", "edit"])
 def test_untried_template_is_no_fallback(then: str) -> None:
     """A rollout that waits for its wave does not scale out with the image that came together with ``update``."""
