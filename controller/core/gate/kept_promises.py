@@ -21,6 +21,7 @@ from controller.core.model.topology import for_scale_in
 from controller.core.placement.vacated import read_vacated
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
+from controller.core.rollout.failures import grace_period
 from controller.core.scaling.substitutes import find_doubles
 from controller.spec.values import Action
 
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
 
 _ON_TRIAL = 2 * SECOND_TRY
-"""For this long a new VM holds its place although it does not work. Repair comes first, because it counts the vain attempts."""
+"""For this long beyond the grace periods of repair, a new VM holds its place although it does not work."""
 
 
 def is_broken(context: PlanningContext, member: Member) -> bool:
@@ -153,8 +154,11 @@ def _pool_name(context: PlanningContext, member: Member) -> str:
 
 
 def _is_young(context: PlanningContext, member: Member) -> bool:
-    created = member.instance.created_at
-    return created is None or context.now - created < _ON_TRIAL
+    """Whether a VM is still left to repair, which counts the vain attempts."""
+    created, repair = member.instance.created_at, context.fleet.repair
+    attempts = len(repair.actions) if repair else 0
+    trial = _ON_TRIAL + attempts * grace_period(context.fleet)
+    return created is None or context.now - created < trial
 
 
 def moves(

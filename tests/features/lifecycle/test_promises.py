@@ -245,6 +245,19 @@ def test_moves_that_fail_are_reported() -> None:
     web.until(lambda: web.stalled == "NoProgress", 30)
 
 
+def test_slow_repair_of_moves_is_reported() -> None:
+    """The vain moves of a scale-in end in a stall also if repair takes more than two hours to replace a VM."""
+    web = Web(replicas=5, quorum={}, placement=TWO_ZONES, repair={"graceMinutes": 45})
+    web.region.add(HealthFault(zone="3"))
+    web.edit(replicas=3, placement=THREE_ZONES)
+    stalls = set()
+    for _ in range(48):
+        web.run(4)
+        stalls.add(web.stalled)
+        web.skip(11)
+    assert "NoProgress" in stalls
+
+
 def test_scale_in_waits_for_needed_zone() -> None:
     """Five voters in two zones become three only when the third zone has capacity for one."""
     web = Web(replicas=5, quorum={}, placement=TWO_ZONES)
