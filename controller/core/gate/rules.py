@@ -239,9 +239,8 @@ def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     pool = context.pools[name]
     missing = budget_of(context.fleet, pool).missing
     is_down, successor = context.health[name] is Answer.NO, successors(context).get(name)
-    # One that is broken too gets its own successor only after this deletion.
-    successor_has_run = successor is not None and context.health[successor] is not Answer.UNKNOWN
-    if is_down and successor_has_run and successor not in ledger.admitted:
+    # A successor that is broken too gets its own only after this deletion.
+    if is_down and successor and successor not in ledger.admitted:
         return None  # A dead VM does not make up for the other VMs that its pool lacks.
     if is_down and name not in context.decisions.replacing:
         # Other work has the surge, and may be waiting for this pool. The next VM follows when this one has a successor.
