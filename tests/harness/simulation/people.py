@@ -6,7 +6,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.reasons import Prevented
-from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, SLOT, owner_mark
+from controller.core.model.tag_values import joined
+from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, REPLICAS, SLOT, owner_mark
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
 from providers.simulated.world import events
@@ -14,7 +15,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.ground_truth import SET_UP_SECONDS
-from tests.harness.simulation.moments import pool_of, version_of
+from tests.harness.simulation.moments import pool_of, recorded_count, version_of
 from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
@@ -124,12 +125,21 @@ class People:
             if needs_template:
                 world.events.correct_template(ref)
             may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
+            may_need_room |= obstacle == "DomainCap" and self._keeps_count_of_override(ref)
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
             elif again and obstacle == "DomainCap":
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
+
+    def _keeps_count_of_override(self, ref: ScaleSetRef) -> bool:
+        """Whether a count is still above ``replicas`` after its override has ended. It does not fall in a meltdown."""
+        fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
+        assert fleet is not None
+        has_override = "!" in joined(now.set_tags, REPLICAS)
+        fixed = (pool for pool in fleet.pools if not (pool.autoscale or has_override))
+        return any((recorded_count(pool, now) or 0) > pool.replicas for pool in fixed)
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether no template helps: a quorum is above its cost limit, or the Regular successors of Spot VMs would be."""
