@@ -52,16 +52,19 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     removed, used = requested_removal(context), read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
+    size = size_before(context)
     return approval(
         fleet,
         removed,
-        size_before(context),
+        size,
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=0 if fleet.absent else len(context.by_phase.outside),
-        in_large_removal=large_removal.must_wait(fleet, context.observed, by_edit, used, now),
+        in_large_removal=large_removal.must_wait(
+            fleet, context.observed, by_edit, used, now, size=size
+        ),
     )
 
 

@@ -128,9 +128,18 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
 
 
 def must_wait(
-    fleet: Fleet, observed: Observed, requested: int, used: UsedApprovals, now: datetime
+    fleet: Fleet,
+    observed: Observed,
+    requested: int,
+    used: UsedApprovals,
+    now: datetime,
+    *,
+    size: int = 0,
 ) -> bool:
-    """Whether ``requested`` deletions are part of a large removal, now or when they were first planned."""
+    """Whether ``requested`` deletions are part of a large removal, now or when they were first planned.
+
+    ``size`` counts the VMs of which they are a share, with the evicted ones among them.
+    """
     if not requested:
         return False
     record = parse(_tags(observed).get(SCALED_IN))
@@ -144,7 +153,7 @@ def must_wait(
         max(0, recorded - members + len(_with_successor(fleet, observed, now))) if recorded else 0
     )
     removed = min(gone + requested, max(requested, before - _left(fleet, observed)))
-    return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
+    return _is_large_in_a_group(Removal(frozenset(), max(before, size), removed), observed.others)
 
 
 def new_tag_value(

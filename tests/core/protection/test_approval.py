@@ -221,6 +221,16 @@ def test_evicted_vms_count_in_the_total(fleet: Fleet) -> None:
     assert made.approval.why.startswith("11 of 11 VMs")
 
 
+def test_evicted_pool_is_a_small_share() -> None:
+    """Emptying a pool of 11 evicted VMs beside 30 others needs no approval."""
+    pools = (a_pool(30, name="steady"), a_pool(0, name="burst"))
+    state = {"priority": Priority.SPOT, "power_state": PowerState.DEALLOCATED}
+    steady = (replace(member, pool="steady") for member in members_in({"1": 30}))
+    burst = (replace(member, pool="burst") for member in members_in({"1": 11}, first=100, **state))
+    made = plan(a_fleet(pools=pools), observed([*steady, *burst]), Memory(), NOW)
+    assert made.approval is None
+
+
 def test_pools_count_together() -> None:
     """The deletions of all pools together decide whether an approval is needed."""
     pools = (a_pool(1, name="linux"), a_pool(1, name="windows"))

@@ -216,7 +216,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "removals-not-added-up": Bug(
         "a commit that shrinks all fleets is checked for each fleet alone",
-        ((large_removal, "must_wait", lambda *_: False),),
+        ((large_removal, "must_wait", lambda *_, **__: False),),
         Search(options=quiet_options(fleets=2)),
         all_fleets_shrink,
     ),
