@@ -136,8 +136,11 @@ def _with_cause(
         else any(wait.reason in _FOR_WORK for wait in waits)
     )
     if not is_circle:
-        # Work that waits for its turn behind a VM that is down waits for that VM.
-        wait = for_vms or replace(waits[0], reason=Prevented.AVAILABILITY)
+        # Work that waits for its turn behind a VM that is down, or cannot be created, waits for that VM.
+        refusal = None if missing else _refusal(plan)
+        wait = for_vms or replace(
+            waits[0], reason=refusal.reason if refusal else Prevented.AVAILABILITY
+        )
         return replace(wait, detail="; ".join((_with_name(wait), *causes)))
     first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
     words = "; ".join((*map(_with_name, first_of_each), *causes))
@@ -316,10 +319,15 @@ def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> 
         names = some([member.name for member in missing])
         cause = context.availability[missing[0].name].cause or "it is out of service"
         yield f"not available: {names} ({cause}); start, repair or replace what is missing"
-    if refusal := next((blocked for blocked in plan.obstacles if blocked.instance is None), None):
+    if refusal := _refusal(plan):
         yield f"no VM can be created: {refusal.detail}"
     elif earlier := _earlier_refusal(context, plan):
         yield f"no VM can be created: {earlier}"
+
+
+def _refusal(plan: Plan) -> Blocked | None:
+    """Return the first reason why a VM is not created."""
+    return next((blocked for blocked in plan.obstacles if blocked.instance is None), None)
 
 
 def _with_name(wait: Blocked) -> str:

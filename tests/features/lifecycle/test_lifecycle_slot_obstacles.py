@@ -295,6 +295,16 @@ def test_locked_surplus_slot_stops_no_rollout() -> None:
     assert web.images[NEW] == 3
 
 
+def test_step_waits_for_a_full_zone() -> None:
+    """If a surplus VM serves while an empty slot has the place in the step, the stall names the capacity that this lacks."""
+    web = SlotFleet()
+    web.scenario(capacity=(CapacityLimit(0, web.vms[vm(1)].zone),))
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.edit(replicas=2, template=with_disks(NEW))
+    web.until(lambda: web.stalled, 60)
+    assert web.stalled == "NoCapacity"
+
+
 def test_surplus_slot_waits_for_approval() -> None:
     """A request to replace the VM of a surplus slot does not delete it before the scale-in is approved."""
     web = without_first_slot(16)
