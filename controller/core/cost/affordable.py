@@ -91,8 +91,9 @@ class _Growth:
         for member in sorted(doubles, key=lambda vm: terms.by_price(kinds[vm.name]), reverse=True):
             size, priority = member.instance.size, member.instance.priority
             # If it was allowed, it stays also with a size that a person has given it.
-            has_place = self.allowed.vacancies(pool)[priority] > 0
-            if not has_place and self.allowed.count(pool.name) >= pool.count:
+            vacancies = self.allowed.vacancies(pool)
+            has_place = vacancies[priority] > 0
+            if not vacancies and self.allowed.count(pool.name) >= pool.count:
                 continue
             refusal = None if has_place else self.allowed.refusal(pool, size, priority)
             after = self.allowed.after(pool, size, priority)
@@ -102,6 +103,11 @@ class _Growth:
                     self.allowed = after
                 continue
             self.refusals[pool.name] = refusal
+            # It would stay in the vacancy of a cheaper VM. So that is given up first, and allowed again after its deletion.
+            self.allowed = replace(self.allowed, vacant=after.vacant)
+            if vacancies:
+                words = "kept until the scale set records that the cost limit has no place for it"
+                self.undecided[member.name] = DeletionBlocker(Prevented.IN_PROGRESS, words)
             is_given_up = member.instance.zone in self.context.fleet.placement.excluded
             if not (is_given_up or terms.surely_exceeds(after.allowed)):
                 words = f"kept, because {terms.excess(after.allowed)}"

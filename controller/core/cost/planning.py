@@ -114,7 +114,11 @@ def _refilled(context: PlanningContext, found: Allowance) -> Counter[PoolVm]:
 def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
     # A VM that is being adopted may yet join another pool or none, and would leave a vacancy that was never allowed.
-    found = allowance(context, (vm for vm in _counted(context, draft) if vm.owned))
+    counted = [vm for vm in _counted(context, draft) if vm.owned]
+    # Whether the VM that helped in the work on another one fits is decided when the mark of that work is gone.
+    doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started]).items()
+    helpers = {name for name, other in doubles if other in context.disruption_records}
+    found = allowance(context, (vm for vm in counted if vm.name not in helpers))
     for step in draft.steps:
         # A VM that a scale-in moves has the place of one that is about to be deleted.
         if isinstance(step, Create) and step.reason is not Reason.SCALE_IN:

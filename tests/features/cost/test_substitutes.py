@@ -23,6 +23,17 @@ GROW = {"graceMinutes": 2, "zoneLoss": "Grow", "actions": ["Replace"]}
 RESTART = {"id": "kernel", "do": "Restart", "members": "all"}
 
 
+def test_regular_helper_leaves_a_spot_vacancy() -> None:
+    """If a Spot VM is lost during the restart of a Regular one, the additional Regular VM does not stay in its place."""
+    web = PricedFleet(2.5, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=1))
+    web.missing = 1
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.evict(vm(4))
+    web.run(40)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
 class ShortFleet(PricedFleet):
     """Three VMs, and a limit for as many. The floor is what the limit allows."""
 
