@@ -13,6 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
+from controller.core.disruption.work import substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -179,8 +180,12 @@ def _stays_down(context: PlanningContext, member: Member, candidate: Candidate |
 
 @once_per_context
 def _waiting_for_surge(context: PlanningContext) -> set[str]:
+    """Return the VMs that wait for the surge, if an additional VM works. Without one, no work waits for them alone."""
     pending = marking.select(context).pending
-    return {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
+    waiting = {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
+    additional = (name for pool in context.fleet.pools for name in substitutes_in(context, pool))
+    surge_works = bool(waiting) and any(context.health[name] is Answer.YES for name in additional)
+    return waiting if surge_works else set()
 
 
 def _may_recover(context: PlanningContext, member: Member) -> bool:

@@ -412,3 +412,21 @@ def test_dead_vm_goes_for_its_successor() -> None:
     web.by_hand(vm(4), TagChange({tags.REPLACES: vm(1)}))
     web.until(lambda: vm(1) not in web.vms, 5)
     assert web.serving == {vm(2), vm(3), vm(4)}
+
+
+def test_broken_surge_lowers_no_floor() -> None:
+    """A silent VM that waits for the surge lets no VM go that serves in its stead, if the additional VM is broken."""
+    placement = {"zones": ["1", "2", "3"], "maxSkew": 3}
+    web = RunningFleet(
+        update=quick(maxSurge=1), drain=DRAIN, placement=placement, **pools(a=2, b=2)
+    )
+    web.skip(30)
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.region.make_unhealthy(vm(5))
+    web.ask(vm(1))
+    web.run(8)
+    web.ask(vm(3))
+    web.run(20)
+    web.edit(**pools(a=1, b=2))
+    web.until(lambda: web.sent("drain"), 5)
+    assert web.names("drain") == [vm(5)]
