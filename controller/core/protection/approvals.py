@@ -30,6 +30,7 @@ from controller.core.protection.limits import (
     is_large_deletion,
 )
 from controller.core.protection.requested_removal import (
+    evicted_of_emptied_pools,
     requested_removal,
     size_before,
     unused_successors,
@@ -52,18 +53,18 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     removed, used = requested_removal(context), read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
-    size = size_before(context)
+    evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     return approval(
         fleet,
         removed,
-        size,
+        size_before(context),
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=0 if fleet.absent else len(context.by_phase.outside),
         in_large_removal=large_removal.must_wait(
-            fleet, context.observed, by_edit, used, now, size=size
+            fleet, context.observed, by_edit, used, now, evicted=evicted
         ),
     )
 

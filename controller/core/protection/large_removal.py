@@ -134,11 +134,11 @@ def must_wait(
     used: UsedApprovals,
     now: datetime,
     *,
-    size: int = 0,
+    evicted: int = 0,
 ) -> bool:
     """Whether ``requested`` deletions are part of a large removal, now or when they were first planned.
 
-    ``size`` counts the VMs of which they are a share, with the evicted ones among them.
+    ``evicted`` of them are evicted VMs, which neither the members nor the record include.
     """
     if not requested:
         return False
@@ -147,13 +147,13 @@ def must_wait(
     if record.waiting in approval_tokens.deletion_tokens(fleet, used.count, _OF_NUMBERS):
         return True
     members, recorded = _count(fleet, observed, now), record.before_now(now)
-    before = max(members, recorded)
+    before = max(members, recorded) + evicted
     # Successors, needed or not, would hide as many of the VMs that are gone.
     gone = (
         max(0, recorded - members + len(_with_successor(fleet, observed, now))) if recorded else 0
     )
     removed = min(gone + requested, max(requested, before - _left(fleet, observed)))
-    return _is_large_in_a_group(Removal(frozenset(), max(before, size), removed), observed.others)
+    return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 
 def new_tag_value(

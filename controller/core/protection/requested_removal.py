@@ -41,7 +41,7 @@ def size_before(context: PlanningContext) -> int:
     """Count the VMs of which ``requested_removal`` is a share."""
     if context.fleet.absent:
         return len(context.by_phase.live)
-    existing = context.size + len(_evicted_of_emptied_pools(context)) + old_vms(context)
+    existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
     return existing + awaited(context).total() - added_by_overrides(context)
 
 
@@ -82,7 +82,7 @@ def old_vms(context: PlanningContext) -> int:
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
 
 
-def _evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:
+def evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:
     """Return the evicted VMs that the scale-in of their pool to 0 deletes. They take no place, but have disks."""
     return [
         vm
@@ -111,7 +111,7 @@ def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
     by_phase, pools = context.by_phase, context.pools
     failed = filter(context.counts, by_phase.failed)
-    members = (*by_phase.active, *failed, *_evicted_of_emptied_pools(context))
+    members = (*by_phase.active, *failed, *evicted_of_emptied_pools(context))
     doubled = _doubled(context, members)
     return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)
 

@@ -231,6 +231,18 @@ def test_evicted_pool_is_a_small_share() -> None:
     assert made.approval is None
 
 
+def test_evicted_vms_add_to_earlier_deletions() -> None:
+    """Deleting 11 evicted VMs five minutes after 10 others, of 47 in all, needs approval."""
+    pools = (a_pool(26, name="steady"), a_pool(0, name="burst"))
+    state = {"priority": Priority.SPOT, "power_state": PowerState.DEALLOCATED}
+    steady = (replace(member, pool="steady") for member in members_in({"1": 26}))
+    burst = (replace(member, pool="burst") for member in members_in({"1": 11}, first=100, **state))
+    seen = observed([*steady, *burst])
+    record = {tags.SCALED_IN: f"36;{(NOW - timedelta(minutes=5)).isoformat()};;"}
+    seen = replace(seen, scale_set=replace(seen.scale_set, tags={**seen.scale_set.tags, **record}))
+    assert plan(a_fleet(pools=pools), seen, Memory(), NOW).awaits_approval
+
+
 def test_pools_count_together() -> None:
     """The deletions of all pools together decide whether an approval is needed."""
     pools = (a_pool(1, name="linux"), a_pool(1, name="windows"))
