@@ -139,7 +139,11 @@ class People:
         assert fleet is not None
         has_override = "!" in joined(now.set_tags, REPLICAS)
         fixed = (pool for pool in fleet.pools if not (pool.autoscale or has_override))
-        return any((recorded_count(pool, now) or 0) > pool.replicas for pool in fixed)
+        broken = now.members.keys() - now.proven
+        is_meltdown = 100 * len(broken) > fleet.limits.unhealthy_percent * len(now.members)
+        return is_meltdown and any(
+            (recorded_count(pool, now) or 0) > pool.replicas for pool in fixed
+        )
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether no template helps: a quorum is above its cost limit, or the Regular successors of Spot VMs would be."""
