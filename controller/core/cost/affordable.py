@@ -88,6 +88,7 @@ class _Growth:
         """
         terms = self.allowed.terms
         kinds = {vm.name: new_vm(pool, vm.instance.size, vm.instance.priority) for vm in doubles}
+        refused: list[str] = []
         for member in sorted(doubles, key=lambda vm: terms.by_price(kinds[vm.name]), reverse=True):
             size, priority = member.instance.size, member.instance.priority
             # If it was allowed, it stays also with a size that a person has given it.
@@ -103,15 +104,27 @@ class _Growth:
                     self.allowed = after
                 continue
             self.refusals[pool.name] = refusal
-            # It would stay in the vacancy of a cheaper VM. So that is given up first, and allowed again after its deletion.
-            self.allowed = replace(self.allowed, vacant=after.vacant)
-            if vacancies:
-                words = "kept until the scale set records that the cost limit has no place for it"
-                self.undecided[member.name] = DeletionBlocker(Prevented.IN_PROGRESS, words)
             is_given_up = member.instance.zone in self.context.fleet.placement.excluded
             if not (is_given_up or terms.surely_exceeds(after.allowed)):
                 words = f"kept, because {terms.excess(after.allowed)}"
                 self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
+            refused.append(member.name)
+        if refused:
+            self._wait_for(pool, refused)
+
+    def _wait_for(self, pool: Pool, refused: Sequence[str]) -> None:
+        """Leave the vacancies of a pool out of its count until refused VMs are gone, or these would fill them. The record keeps them.
+
+        A VM that cannot be deleted now holds up only one vacancy.
+        """
+        terms, vacant = self.allowed.terms, self.allowed.vacant
+        may_delete = self.context.blockers.may_delete
+        own = [one for one in vacant.elements() if one.pool == pool.name]
+        can_go = any(may_delete(name) and name not in self.undecided for name in refused)
+        waiting = Counter(own if can_go else own[: len(refused)])
+        self.allowed = replace(self.allowed, vacant=vacant - waiting)
+        # No other pool gets their money.
+        self.allowed = replace(self.allowed, terms=replace(terms, apart=terms.apart + waiting))
 
     def grow(self, pool: Pool) -> None:
         """Allow the cheapest new VMs of a pool, in the order of its Spot mix."""

@@ -117,7 +117,10 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     counted = [vm for vm in _counted(context, draft) if vm.owned]
     # Whether the VM that helped in the work on another one fits is decided when the mark of that work is gone.
     doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started]).items()
-    helpers = {name for name, other in doubles if other in context.disruption_records}
+    # One that the limits refuse must not become allowed by the record either.
+    helpers = {
+        name for name, other in doubles if context.over_limit or other in context.disruption_records
+    }
     found = allowance(context, (vm for vm in counted if vm.name not in helpers))
     for step in draft.steps:
         # A VM that a scale-in moves has the place of one that is about to be deleted.
@@ -230,7 +233,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
-        empty = pool.count - min(chosen.total(), in_place[pool.name])
+        empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.

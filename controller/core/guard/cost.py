@@ -28,7 +28,13 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     serving = Counter(one.pool or "" for one in others if _serves(one, observed))
     # A pool that has become smaller keeps its VMs until another one may grow.
     most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
-    return min(fleet.count, (most & (allowed or serving)).total())
+    count = min(fleet.count, (most & (allowed or serving)).total())
+    # A second VM in one place fills no vacancy, so it may go while the fleet lacks others.
+    steps = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
+    taken = {victim.instance for step in steps for victim in step.victims}
+    filled = {name for vm in observed.owned if vm.name not in victims for name in _places_of(vm)}
+    is_double = (_places_of(vm) & filled for vm in observed.owned if vm.name in taken)
+    return min(count, serving.total()) if taken and all(is_double) else count
 
 
 def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[str]:

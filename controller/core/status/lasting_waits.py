@@ -19,7 +19,6 @@ from controller.core.model.phrases import some
 from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
-from controller.core.model.tags import COST
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout.failures import progress_deadline
@@ -168,7 +167,7 @@ def _blocked_within(plan: Plan) -> Iterator[Blocked]:
 
 def _is_in_progress(plan: Plan) -> bool:
     # The next plan continues from what this one records.
-    is_recorded = plan.rollout is not None or plan.leaving is not None or COST in dict(plan.records)
+    is_recorded = plan.rollout is not None or plan.leaving is not None
     is_unsettled = plan.undecided or plan.unsettled or is_recorded
     in_flight = any(work.is_in_flight for work in plan.disruptions)
     # A VM on its way into or out of a warm pool changes the members, too.

@@ -12,7 +12,13 @@ from controller.core.model import tags
 from controller.core.model.prices import Prices
 from controller.core.model.steps import Victim
 from providers.operations import TagChange
-from providers.simulated.world.scenario import Call, CallFailure, CallFault, ZoneOutage
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+    ZoneOutage,
+)
 from tests.features.cost.priced import LARGE, PRICES, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.harness.running_fleet import NEW, pools, quick, vm
@@ -30,6 +36,35 @@ def test_regular_helper_leaves_a_spot_vacancy() -> None:
     web.edit(operations=[RESTART | {"members": [vm(1)]}])
     web.until(lambda: web.sent("restart"))
     web.evict(vm(4))
+    web.run(40)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def restarting_regular_vm(most: float) -> PricedFleet:
+    """Two Regular and two Spot VMs that cost 2.5, and the Regular helper of a restart."""
+    web = PricedFleet(most, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=1))
+    web.missing = 2
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    return web
+
+
+def test_vacancy_outlasts_a_lowered_limit() -> None:
+    """A Spot VM that is lost during the restart of a Regular one is replaced even above the limit."""
+    web = restarting_regular_vm(2)
+    web.evict(vm(4))
+    web.run(30)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def test_two_vacancies_outlast_a_shortage() -> None:
+    """Two Spot VMs that are lost during the restart of a Regular one are replaced when there is capacity again."""
+    web = restarting_regular_vm(2.5)
+    web.scenario(capacity=tuple(CapacityLimit(0, zone) for zone in "123"))
+    web.evict(vm(3))
+    web.evict(vm(4))
+    web.run(20)
+    web.scenario(capacity=())
     web.run(40)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
