@@ -182,7 +182,11 @@ class _Assignment:
 
     def distribute(self, members: Sequence[Member]) -> None:
         """Assign VMs that take a place each."""
-        free = [one for one in members if _is_free(one)]
+        # A VM that has only lost its owner has no better claim than the others of its former pool.
+        adopted = {name.lower() for name in self._fleet.adopt}
+        free = [
+            vm for vm in members if _is_free(vm) and (not vm.pool or vm.name.lower() in adopted)
+        ]
         # They count in any case, so VMs of removed pools get only the places that are left.
         self.fill(free, _has_template)
         self.fill(free, _looks_like)

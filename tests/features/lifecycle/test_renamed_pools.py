@@ -8,7 +8,7 @@ import pytest
 
 from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tags
-from providers.base import LockLevel, Priority, SingleDelete
+from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
 from providers.operations import TagChange
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
@@ -105,3 +105,14 @@ def test_regular_share_follows_its_spot_vm() -> None:
     web.edit(pools=[mixed | {"name": "front", "sizes": ["Standard_D4s_v5"]}, other])
     web.run(1)
     assert web.vms[names[Priority.REGULAR]].tags[tags.POOL] == "front"
+
+
+def test_vm_without_owner_displaces_no_member() -> None:
+    """A stopped VM that has lost its owner does not take the one place of a renamed pool from the VM that serves."""
+    web = Web(**pools(a=2, b=1))
+    web.missing = 1
+    web.by_hand(vm(2), PowerOperation.POWER_OFF)
+    web.by_hand(vm(2), TagChange({tags.OWNER: None}))
+    web.edit(**pools(renamed=1, b=1))
+    web.run(5)
+    assert web.vms[vm(1)].tags[tags.POOL] == "renamed"
