@@ -146,11 +146,12 @@ class People:
         )
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
-        """Whether no template helps: a quorum is above its cost limit, or the Regular successors of Spot VMs would be."""
+        """Whether no template helps: the cost limit refuses voters, or the successors of a removed pool or of Spot VMs."""
         world, desired = self._world, self._world.desired[ref.name]
-        if obstacle != "RolloutStuck":
-            return bool(desired.traits.quorum) and obstacle == "CostLimit"
         fleet, vms = world.spec_of(ref), world.checker.moment(ref).members.values()
+        if obstacle != "RolloutStuck":
+            has_removed_pool = fleet and any(pool_of(fleet, vm) is None for vm in vms)
+            return bool(desired.traits.quorum or has_removed_pool) and obstacle == "CostLimit"
         pools = (pool_of(fleet, vm) for vm in vms if fleet and vm.priority is Priority.SPOT)
         has_dearer = any(pool and pool.spot is None for pool in pools)
         return has_dearer and bool(self._waiting(ref, Prevented.COST_LIMIT))
