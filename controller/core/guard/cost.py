@@ -30,11 +30,25 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
     count = min(fleet.count, (most & (allowed or serving)).total())
     # A second VM in one place fills no vacancy, so it may go while the fleet lacks others.
+    doubles = _deleted_doubles(observed, plan)
+    left = sum(_serves(vm, observed) for vm in observed.owned if vm.name not in doubles)
+    return min(count, left) if doubles else count
+
+
+def _deleted_doubles(observed: Observed, plan: Plan) -> set[str]:
+    """Return the victims of a scale-in if the place of each keeps a VM, which must serve if the victim does. Otherwise none."""
     steps = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     taken = {victim.instance for step in steps for victim in step.victims}
-    filled = {name for vm in observed.owned if vm.name not in victims for name in _places_of(vm)}
-    is_double = (_places_of(vm) & filled for vm in observed.owned if vm.name in taken)
-    return min(count, serving.total()) if taken and all(is_double) else count
+    victims = set(plan.victims)
+    staying = [vm for vm in observed.owned if vm.name not in victims]
+    filled = {name for vm in staying for name in _places_of(vm)}
+    served = {name for vm in staying if _serves(vm, observed) for name in _places_of(vm)}
+    is_double = (
+        _places_of(vm) & (served if _serves(vm, observed) else filled)
+        for vm in observed.owned
+        if vm.name in taken
+    )
+    return taken if all(is_double) else set()
 
 
 def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[str]:

@@ -10,8 +10,9 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.prices import Prices
+from controller.core.model.reasons import Reason
 from controller.core.model.steps import Victim
-from providers.operations import TagChange
+from providers.operations import PowerOperation, TagChange
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -160,6 +161,34 @@ def test_guard() -> None:
     unpaired = replace(step, victims=other.victims[-1:])
     found = guard.check(web.fleet, seen, replace(web.plan, steps=(unpaired,)), seen.observed_at)
     assert any("although no other VM has its place" in words for words in found)
+
+
+def test_guard_keeps_substitute_of_stopped_vm() -> None:
+    """Below the replicas, the guard refuses a scale-in of a substitute that serves while the VM of its place is off."""
+    web = ShortFleet(repair=GROW)
+    lost = web.with_substitute(6)
+    web.hold(vm(4))
+    web.run(15)
+    web.hold(vm(4), value=None)
+    plan = web.preview().plan
+    assert plan.victims == (vm(4),)
+    web.by_hand(lost, PowerOperation.POWER_OFF)
+    web.skip(2)
+    seen = web.preview().observed
+    found = guard.check(web.fleet, seen, plan, seen.observed_at)
+    assert "only 2 running VMs would be left; 6 are desired" in found
+
+
+def test_guard_counts_victims_besides_a_substitute() -> None:
+    """The deletion of a substitute does not let the same plan replace two other VMs at once."""
+    web = ShortFleet(repair=GROW)
+    lost = web.with_substitute(6)
+    web.until(lambda: web.sent("delete"), 15)
+    (step,), seen = web.plan.deletes, web.last.observed
+    victims = tuple(Victim(name, "") for name in sorted(web.original - {lost}))
+    steps = (step, replace(step, reason=Reason.DRIFTED, victims=victims))
+    found = guard.check(web.fleet, seen, replace(web.plan, steps=steps), seen.observed_at)
+    assert "only 1 running VMs would be left after replacements; 6 are desired" in found
 
 
 @pytest.mark.parametrize("replicas", [3, 6])
