@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from controller.core.disruption import causes
 from controller.core.gate import rules
 from controller.core.gate.counts import ServingCounts
 from controller.core.lifecycle import failed_instances
@@ -117,7 +118,11 @@ BUGS: Mapping[str, Bug] = {
     ),
     "rollout-deletes-beside-typo": Bug(
         "while an edit to no VMs waits for its approval, a rollout deletes VMs whose successors do not serve",
-        (without_rules(rules._approved), NO_GUARD),
+        (
+            without_rules(rules._approved),
+            (causes, "_gets_no_successor", lambda *_: False),
+            NO_GUARD,
+        ),
         Search(options=quiet_options(600.0, traits=Traits(health=True, update={"maxSurge": 1}))),
         typo_during_a_rollout,
         breaks=("I9",),
