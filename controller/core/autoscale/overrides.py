@@ -81,7 +81,7 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
             f"{limits.APPROVAL_SHARE_PERCENT} % and more than {limits.APPROVAL_COUNT}"
         )
     # The way back to ``replicas`` needs no approval, and without this pool the rest of an edit may need none either.
-    # Of the VMs of an autoscaled pool, only those that join are not left to demand.
+    # An autoscaled pool may shrink without an approval, so only the VMs that join it count.
     surplus = joining if pool.autoscale else existing[pool.name] - pool.wanted.left
     will_wait = joining or (untagged > 0 and limits.is_large_deletion(surplus, existing.total()))
     if surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):

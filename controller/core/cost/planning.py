@@ -115,9 +115,9 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
     # A VM that is being adopted may yet join another pool or none, and would leave a vacancy that was never allowed.
     counted = [vm for vm in _counted(context, draft) if vm.owned]
-    # Whether the VM that helped in the work on another one fits is decided when the mark of that work is gone.
+    # The second VM in a place is not recorded while the first is marked, or while a limit refuses any VM.
+    # Once recorded, it would count as allowed, and could stay in the vacancy of a cheaper one.
     doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started]).items()
-    # One that the limits refuse must not become allowed by the record either.
     helpers = {
         name for name, other in doubles if context.over_limit or other in context.disruption_records
     }

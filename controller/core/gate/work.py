@@ -180,7 +180,10 @@ def _stays_down(context: PlanningContext, member: Member, candidate: Candidate |
 
 @once_per_context
 def _waiting_for_surge(context: PlanningContext) -> set[str]:
-    """Return the VMs that wait for the surge, if an additional VM works. Without one, no work waits for them alone."""
+    """Return the VMs whose work waits because other pools have all additional VMs, if one of those works.
+
+    Their absence lowers the floor, so that the other work can end. If no additional VM works, that work has to wait anyway.
+    """
     pending = marking.select(context).pending
     waiting = {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
     additional = (name for pool in context.fleet.pools for name in substitutes_in(context, pool))
