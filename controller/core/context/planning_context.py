@@ -152,6 +152,7 @@ class PlanningContext:
         unclaimed: VMs that probably belong to the fleet but are not managed.
         lost: VMs that are kept but do not count, because their zone has failed.
         over_limit: For each VM that a cost limit has taken from the count of a pool, why.
+        unaffordable: The successors and substitutes to which a cost limit gives no place of their own.
         scale_in_rules: The rules with which features keep VMs in a scale-in.
         decisions: The only field that is no fact.
     """
@@ -175,6 +176,7 @@ class PlanningContext:
     unclaimed: tuple[Member, ...] = ()
     lost: frozenset[str] = frozenset()
     over_limit: tuple[Blocked, ...] = ()
+    unaffordable: frozenset[str] = frozenset()
     scale_in_rules: Sequence[ScaleInRule] = ()
     decisions: Decisions = UNDECIDED
     _results: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)

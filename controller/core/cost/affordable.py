@@ -55,6 +55,7 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     return replace(
         context.with_pools(pools),
         over_limit=tuple(refused),
+        unaffordable=frozenset(growth.unaffordable),
         blockers=DeletionBlockers({**growth.undecided, **context.blockers.by_name}),
     )
 
@@ -72,12 +73,14 @@ class _Growth:
         context: Input of the plan.
         allowed: The VMs and vacancies so far.
         refusals: Why a pool gets no further VM, by pool name.
+        unaffordable: Existing VMs that do not fit, or may not.
         undecided: Existing VMs of which it is unknown whether they fit.
     """
 
     context: PlanningContext
     allowed: Allowance
     refusals: dict[str, Blocked] = field(default_factory=dict)
+    unaffordable: set[str] = field(default_factory=set)
     undecided: dict[str, DeletionBlocker] = field(default_factory=dict)
 
     def keep(self, pool: Pool, doubles: Sequence[Member]) -> None:
@@ -110,6 +113,7 @@ class _Growth:
                 self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
             refused.append(member.name)
         if refused:
+            self.unaffordable.update(refused)
             self._wait_for(pool, refused)
 
     def _wait_for(self, pool: Pool, refused: Sequence[str]) -> None:

@@ -61,7 +61,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     steps = [
         Tag(one.name, {stale[one.name]: None}, Reason.SUBSTITUTE_KEPT, why)
         for one in active
-        if one.name in stale and one.name not in busy
+        if one.name in stale and one.name not in busy | context.unaffordable
         if not too_many[context.pools[one.name].name] and may_tag(context, one)
         if not tag_copies.obstacle(context, one, {})
     ]

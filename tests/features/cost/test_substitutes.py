@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import Any
 
@@ -68,6 +69,25 @@ def test_two_vacancies_outlast_a_shortage() -> None:
     web.scenario(capacity=())
     web.run(40)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def test_held_substitute_gets_no_spot_vacancy() -> None:
+    """The Regular substitute of a VM that has returned is held while two Spot VMs are lost. It takes the place of neither."""
+    web = PricedFleet(3.5, replicas=5, spot={"baseRegular": 3}, repair=GROW)
+    web.missing = 3
+    zones = Counter(one.zone for one in web.vms.values())
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(str(min(zones, key=zones.__getitem__)), now, now + 60 * 6))
+    web.until(lambda: web.sent("create"), 6)
+    web.run(1)
+    web.hold(vm(6))
+    web.run(20)
+    web.evict(vm(4))
+    web.evict(vm(5))
+    web.run(10)
+    web.hold(vm(6), value=None)
+    web.run(20)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 3 + ["Spot"] * 2
 
 
 class ShortFleet(PricedFleet):
