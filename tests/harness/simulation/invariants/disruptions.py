@@ -460,7 +460,7 @@ def stopped_vms_are_left_alone(truth: DisruptionChecker, one: Disruption) -> Ite
     """I33: a VM that a person has stopped is not started, changed or replaced, unless a person asks for it or Azure evicts it."""
     is_known = truth.stopped.get(one.vm.name, float("inf")) < one.moments[0].at
     is_off = one.vm.life.phase in _OFF
-    if is_known and is_off and one.reason not in {"Asked", "ScaleIn", "Evicted"}:
+    if is_known and is_off and one.reason not in {"Asked", "ScaleIn", "PoolRemoved", "Evicted"}:
         yield f"{one}: a person has stopped it"
 
 
