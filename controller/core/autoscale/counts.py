@@ -22,7 +22,7 @@ from controller.core.autoscale.replicas import (
 )
 from controller.core.disruption import disruption_records
 from controller.core.migration import share
-from controller.core.model import tag_values, tags
+from controller.core.model import roles, tag_values, tags
 from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.pools import assign_pools, assign_with_role
@@ -33,7 +33,7 @@ from controller.spec.values import WantedCount
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -142,9 +142,7 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     asked_for = _count(fleet, observed, scaled, stored) if scaled != members else existing.copy()
     if created_at := _newer_than_tags(observed):
         # The list of warm VMs is as old. Once this pass has written the tags, nothing shows that.
-        started = Counter(
-            vm.pool or "" for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING
-        )
+        started = Counter(vm.pool or "" for vm in _running(observed))
         existing, asked_for = existing + started, asked_for + started
     for pool in fleet.pools:
         entry, size = stored.get(pool.name), asked_for[pool.name]
@@ -173,7 +171,17 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         if existing[name] <= entry.count:
             possible = min(entry.highest, existing[name] + evicted[name] + untagged)
             entries[name] = replace(entry, highest=max(entry.count, possible))
+    # So would kept VMs that a person has started, once they are members again.
+    started = Counter(vm.pool or "" for vm in _running(observed) if roles.is_tagged_as_kept(vm))
+    for name in (pool.name for pool in fleet.pools if pool.autoscale and started[pool.name]):
+        highest = max(entries[name].highest, existing[name] + started[name])
+        entries[name] = replace(entries[name], highest=highest)
     return entries
+
+
+def _running(observed: Observed) -> Iterator[Member]:
+    """Yield the warm and kept VMs that run."""
+    return (vm for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING)
 
 
 def _newer_than_tags(observed: Observed) -> datetime | None:

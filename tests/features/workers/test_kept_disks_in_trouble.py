@@ -19,7 +19,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
-from tests.harness.scaling_fleet import ScalingFleet, fleet_of
+from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 
 pytestmark = pytest.mark.slow
 SPOT = {"spot": {"regularPercentageAboveBase": 0, "evictionPolicy": "Deallocate"}}
@@ -60,6 +60,18 @@ def test_hung_creations_are_not_kept(left: int) -> None:
     web.skip(31)
     web.converge(30)
     assert web.vms.keys() == ALL
+
+
+def test_started_vms_end_no_override() -> None:
+    """If a person starts the VMs that an override has deallocated, it still holds, and they are deallocated again."""
+    web = ScalingFleet(6, autoscale=autoscale(least=1), scaleIn=KEEP)
+    web.reach(6)
+    web.scale(1, minutes=600)
+    web.until(lambda: len(web.deallocated) == 5 and web.last.converged, 30)
+    for name in web.deallocated:
+        web.by_hand(name, PowerOperation.START)
+    web.run(20)
+    assert (len(web.deallocated), web.decision.cause) == (5, "Override")
 
 
 def test_room_for_records() -> None:
