@@ -150,6 +150,11 @@ class DisruptionRecord:
         return self.acted_at is not None and self.action is not Action.UPDATE
 
     @property
+    def asks_for_successor(self) -> bool:
+        """Whether the VM is being replaced. One of a scale-in is not, and neither is one that waits for its turn."""
+        return self.action is Action.REPLACE and self.reason in REPLACEMENTS and not self.waits
+
+    @property
     def is_by_person(self) -> bool:
         """Whether a person has asked that the VM is switched off or drained, and stays so."""
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
@@ -374,11 +379,7 @@ def withdraw(
 
 def withdrawn(plan: Plan, fresh: Observed) -> frozenset[str]:
     """Return the VMs that a plan replaces although the scale set no longer says so."""
-    named = {
-        name
-        for name, record in records_by_name(fresh).items()
-        if record.reason in REPLACEMENTS and record.action is Action.REPLACE and not record.waits
-    }
+    named = {name for name, record in records_by_name(fresh).items() if record.asks_for_successor}
     victims = (one for step in plan.deletes if step.reason in REPLACEMENTS for one in step.victims)
     return frozenset(one.instance for one in victims if one.instance not in named)
 

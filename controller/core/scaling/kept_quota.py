@@ -15,16 +15,13 @@ from controller.core.context.planning_context import count_active
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.model import tag_values, tags
-from controller.core.model.reasons import REPLACEMENTS
 from controller.core.placement.offerings import most_quota
-from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
@@ -36,7 +33,8 @@ _ENTRY = re.compile(r"([^=]*)=([0-9]{1,4})")
 def update_record(context: PlanningContext, draft: PlanDraft) -> None:
     """Record the size of each pool that lacks a successor after this plan."""
     stored = tag_values.read(context.observed, tags.SUCCESSORS)
-    replaced = {name for name, record in context.disruption_records.items() if _replaces(record)}
+    records = context.disruption_records.items()
+    replaced = {name for name, record in records if record.asks_for_successor}
     if not (stored or replaced):
         return
     by_phase, recorded, entries = context.by_phase, _parse(stored), []
@@ -52,10 +50,6 @@ def update_record(context: PlanningContext, draft: PlanDraft) -> None:
             entries.append(f"{pool.name}={size}")
     if " ".join(entries) != stored:
         draft.records[tags.SUCCESSORS] = " ".join(entries)
-
-
-def _replaces(record: DisruptionRecord) -> bool:
-    return record.action is Action.REPLACE and record.reason in REPLACEMENTS and not record.waits
 
 
 def _parse(text: str) -> dict[str, int]:
