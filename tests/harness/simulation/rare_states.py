@@ -37,6 +37,13 @@ _UNLISTED = "NewlyInventedErrorOfAzure"
 _LOWEST_FOR_NIGHT = 3
 """A fleet with fewer VMs does not look switched off."""
 
+_Identity = tuple[str, float]
+
+
+def _identity(vm: InstanceRecord) -> _Identity:
+    """A scale set that has lost its tags can give the name of a deleted VM to a new one."""
+    return vm.key, vm.created_at
+
 
 class RareStates:
     """Performs the events, and ends what they have left when the faults end.
@@ -48,8 +55,8 @@ class RareStates:
         self._world = world
         self._commit = commit
         self._power_hidden: dict[str, float] = {}
-        self._lost_tags: dict[str, Mapping[str, str]] = {}
-        self._switched_off: set[str] = set()
+        self._lost_tags: dict[_Identity, Mapping[str, str]] = {}
+        self._switched_off: set[_Identity] = set()
         self._own = 0
         self.actions: dict[Fault, Callable[[], None]] = {
             Fault.OLD_VM_FAILS: self.fail_old_vm,
@@ -116,7 +123,7 @@ class RareStates:
         if len(there) < _LOWEST_FOR_NIGHT:
             return
         for one in there:
-            self._switched_off.add(one.key)
+            self._switched_off.add(_identity(one))
             self._world.checker.note_foreign_change(one.name)
             self._world.region.world.begin(one, Phase.DEALLOCATING, self._world.now)
         self._world.later(self._world.rng.uniform(120, 1800), self.switch_on)
@@ -126,7 +133,7 @@ class RareStates:
         world = self._world.region.world
         world.run_due_events()
         for record in list(world.vms):
-            if record.key in self._switched_off and record.life.phase is not Phase.DELETING:
+            if _identity(record) in self._switched_off and record.life.phase is not Phase.DELETING:
                 self._world.checker.by_people.add(record.name.lower())
                 world.begin(record, Phase.STARTING, self._world.now)
         self._switched_off.clear()
@@ -148,15 +155,15 @@ class RareStates:
             return
         is_whole = rng.random() < 0.5
         for record in [r for r in self._running() if r.ref == one.ref] if is_whole else [one]:
-            self._lost_tags.setdefault(record.key, record.tags)
+            self._lost_tags.setdefault(_identity(record), record.tags)
             self._store(record, {"cost-centre": "4711"})
         self._world.later(rng.uniform(60, 1200), self.restore_tags)
 
     def restore_tags(self) -> None:
         """Restore all lost tags."""
         for record in list(self._world.region.world.vms):
-            if record.key in self._lost_tags:
-                self._store(record, {**record.tags, **self._lost_tags[record.key]})
+            if _identity(record) in self._lost_tags:
+                self._store(record, {**record.tags, **self._lost_tags[_identity(record)]})
                 self._world.checker.note_pool(record.ref, record.name)
         self._lost_tags.clear()
 
