@@ -141,10 +141,13 @@ def _deleted_by_others(
     view = truth.view(process, change.ref)
     # The process may have made another observation since it sent this.
     is_known = 0 <= change.fenced_at - view.counted_at <= OBSERVATION_SECONDS
-    left = (view.counted if is_known else change.active) - there - set(change.names)
+    counted = view.counted if is_known else change.active
+    left = counted - there - set(change.names)
     of_pool = {name.lower() for name in left if truth.pools.get(name.lower(), "") == pool}
     # No process knows the deletions of a killed one (decision 0029), nor those of a process that it does not know.
     is_unknown = truth.world.options.coordination is Coordination.NONE and _is_late(truth, change)
+    # The next process chooses the same VMs as a killed one, but not from a fleet that has got another VM.
+    is_unknown |= process.dead and not there <= counted
     known = {
         name for name, who in truth.deleted_by.items() if not is_unknown or who == process.name
     }
