@@ -114,21 +114,19 @@ class _Growth:
             refused.append(member.name)
         if refused:
             self.unaffordable.update(refused)
-            self._wait_for(pool, refused)
+            self._wait_for(pool, len(refused))
 
-    def _wait_for(self, pool: Pool, refused: Sequence[str]) -> None:
-        """Leave the vacancies of a pool out of its count until refused VMs are gone, or these would fill them. The record keeps them.
+    def _wait_for(self, pool: Pool, refused: int) -> None:
+        """Leave the last vacancies of a pool out of its count until the refused VMs that stand in them are gone.
 
-        A VM that cannot be deleted now holds up only one vacancy.
+        The record keeps them. Any further vacancies are filled first, so that few VMs are missing at a time.
         """
         terms, vacant = self.allowed.terms, self.allowed.vacant
-        may_delete = self.context.blockers.may_delete
-        own = [one for one in vacant.elements() if one.pool == pool.name]
-        can_go = any(may_delete(name) and name not in self.undecided for name in refused)
-        waiting = Counter(own if can_go else own[: len(refused)])
-        self.allowed = replace(self.allowed, vacant=vacant - waiting)
-        # No other pool gets their money.
-        self.allowed = replace(self.allowed, terms=replace(terms, apart=terms.apart + waiting))
+        waiting = Counter(one for one in vacant.elements() if one.pool == pool.name)
+        if waiting.total() <= refused:
+            # No other pool gets their money.
+            terms = replace(terms, apart=terms.apart + waiting)
+            self.allowed = replace(self.allowed, vacant=vacant - waiting, terms=terms)
 
     def grow(self, pool: Pool) -> None:
         """Allow the cheapest new VMs of a pool, in the order of its Spot mix."""

@@ -24,7 +24,7 @@ from controller.core.warm_pool import record as warm_pool
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -115,19 +115,30 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     """Return the VMs and vacancies after the creations of a plan."""
     # A VM that is being adopted may yet join another pool or none, and would leave a vacancy that was never allowed.
     counted = [vm for vm in _counted(context, draft) if vm.owned]
-    # The second VM in a place is not recorded while the first is marked, or while a limit refuses any VM.
-    # Once recorded, it would count as allowed, and could stay in the vacancy of a cheaper one.
-    doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started]).items()
-    helpers = {
-        name for name, other in doubles if context.over_limit or other in context.disruption_records
-    }
-    found = allowance(context, (vm for vm in counted if vm.name not in helpers))
+    doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started])
+    found = allowance(context, _with_own_place(context, counted, doubles))
     for step in draft.steps:
         # A VM that a scale-in moves has the place of one that is about to be deleted.
         if isinstance(step, Create) and step.reason is not Reason.SCALE_IN:
             pool = versions.pool_for(context.fleet, context.observed, step)
             found = found.with_vm(new_vm(pool, step.size, step.priority))
     return found
+
+
+def _with_own_place(
+    context: PlanningContext, members: Sequence[Member], doubles: Mapping[str, str]
+) -> list[Member]:
+    """Return the VMs to record. The second VM in a place must fit like a new one, and the first must not be marked.
+
+    Once recorded, it would count as allowed, and could stay in the vacancy of a cheaper one.
+    """
+    placed = [vm for vm in members if vm.name not in doubles]
+    unmarked = {name for name, first in doubles.items() if first not in context.disruption_records}
+    for member in (vm for vm in members if vm.name in unmarked and not context.over_limit):
+        pool, found = context.pools[member.name], member.instance
+        if allowance(context, placed).refusal(pool, found.size, found.priority) is None:
+            placed.append(member)
+    return placed
 
 
 def _counted(context: PlanningContext, draft: PlanDraft) -> list[Member]:

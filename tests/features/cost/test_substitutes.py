@@ -59,14 +59,16 @@ def test_vacancy_outlasts_a_lowered_limit() -> None:
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
-def test_two_vacancies_outlast_a_shortage() -> None:
-    """Two Spot VMs that are lost during the restart of a Regular one are replaced when there is capacity again."""
+def test_helper_serves_until_one_vacancy_remains() -> None:
+    """If two Spot VMs are lost during the restart of a Regular one, the additional VM is deleted only when three others serve."""
     web = restarting_regular_vm(2.5)
     web.scenario(capacity=tuple(CapacityLimit(0, zone) for zone in "123"))
     web.evict(vm(3))
     web.evict(vm(4))
     web.run(20)
+    assert web.serving == {vm(1), vm(2), vm(5)}
     web.scenario(capacity=())
+    web.missing = 1
     web.run(40)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
@@ -88,6 +90,19 @@ def test_held_substitute_gets_no_spot_vacancy() -> None:
     web.hold(vm(6), value=None)
     web.run(20)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 3 + ["Spot"] * 2
+
+
+def test_helper_succeeds_no_spot_vm() -> None:
+    """The additional Regular VM of a withdrawn restart does not stay in the place of a Spot VM that is being replaced."""
+    web = restarting_regular_vm(2.5)
+    web.hold(vm(5))
+    web.edit(operations=[])
+    web.run(5)
+    web.ask(vm(4))
+    web.run(5)
+    web.hold(vm(5), value=None)
+    web.run(30)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
 class ShortFleet(PricedFleet):
