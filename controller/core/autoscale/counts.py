@@ -33,7 +33,7 @@ from controller.spec.values import WantedCount
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 
 _SPARE_TAGS = 20
 """Tags that Evenkeel may need on a scale set for other purposes."""
+_STARTED = frozenset({PowerState.RUNNING, PowerState.STOPPING, PowerState.STOPPED})
 
 
 def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
@@ -142,7 +143,9 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
     asked_for = _count(fleet, observed, scaled, stored) if scaled != members else existing.copy()
     if created_at := _newer_than_tags(observed):
         # The list of warm VMs is as old. Once this pass has written the tags, nothing shows that.
-        started = Counter(vm.pool or "" for vm in _running(observed))
+        started = Counter(
+            vm.pool or "" for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING
+        )
         existing, asked_for = existing + started, asked_for + started
     for pool in fleet.pools:
         entry, size = stored.get(pool.name), asked_for[pool.name]
@@ -172,16 +175,13 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
             possible = min(entry.highest, existing[name] + evicted[name] + untagged)
             entries[name] = replace(entry, highest=max(entry.count, possible))
     # So would kept VMs that a person has started, once they are members again.
-    started = Counter(vm.pool or "" for vm in _running(observed) if roles.is_tagged_as_kept(vm))
+    # If the spec no longer keeps disks, the higher number would let them be deleted without an approval.
+    kept = filter(roles.is_tagged_as_kept, observed.warm if fleet.scale_in.deallocates else ())
+    started = Counter(vm.pool or "" for vm in kept if vm.instance.power_state in _STARTED)
     for name in (pool.name for pool in fleet.pools if pool.autoscale and started[pool.name]):
         highest = max(entries[name].highest, existing[name] + started[name])
         entries[name] = replace(entries[name], highest=highest)
     return entries
-
-
-def _running(observed: Observed) -> Iterator[Member]:
-    """Yield the warm and kept VMs that run."""
-    return (vm for vm in observed.warm if vm.instance.power_state is PowerState.RUNNING)
 
 
 def _newer_than_tags(observed: Observed) -> datetime | None:

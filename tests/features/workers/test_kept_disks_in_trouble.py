@@ -62,16 +62,45 @@ def test_hung_creations_are_not_kept(left: int) -> None:
     assert web.vms.keys() == ALL
 
 
+def kept_by_override(needs: int) -> ScalingFleet:
+    """An override has deallocated all but one of the VMs that the load needs."""
+    web = ScalingFleet(needs, autoscale=autoscale(least=1), scaleIn=KEEP)
+    web.reach(needs)
+    web.scale(1, minutes=600)
+    web.until(lambda: len(web.deallocated) == needs - 1 and web.last.converged, 30)
+    return web
+
+
 def test_started_vms_end_no_override() -> None:
     """If a person starts the VMs that an override has deallocated, it still holds, and they are deallocated again."""
-    web = ScalingFleet(6, autoscale=autoscale(least=1), scaleIn=KEEP)
-    web.reach(6)
-    web.scale(1, minutes=600)
-    web.until(lambda: len(web.deallocated) == 5 and web.last.converged, 30)
+    web = kept_by_override(6)
     for name in web.deallocated:
         web.by_hand(name, PowerOperation.START)
     web.run(20)
     assert (len(web.deallocated), web.decision.cause) == (5, "Override")
+
+
+def test_stopped_vms_end_no_override() -> None:
+    """An override still holds if a person starts its deallocated VMs and stops them before the next pass."""
+    web = kept_by_override(6)
+    for name in web.deallocated:
+        web.by_hand(name, PowerOperation.START)
+        web.skip(2)
+        web.by_hand(name, PowerOperation.POWER_OFF)
+    web.skip(2)
+    web.run(10)
+    assert web.decision.cause == "Override"
+
+
+def test_started_vms_outlast_a_lost_block() -> None:
+    """If the spec has lost ``scaleIn``, 13 kept VMs that a person starts are not deleted for an earlier override."""
+    web = kept_by_override(14)
+    web.edit(scaleIn=None)
+    web.run(3)
+    for name in web.deallocated:
+        web.by_hand(name, PowerOperation.START)
+    web.run(10)
+    assert web.sent("delete") == []
 
 
 def test_room_for_records() -> None:
