@@ -29,6 +29,7 @@ from controller.core.model.reasons import Blocked, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.placement import proven_surge
 from controller.core.placement.vacated import read_vacated
+from controller.core.scaling.substitutes import find_doubles
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -148,8 +149,9 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     if fleet.identity or not (selection.active or selection.new):
         return {}
     counted = (one for one in context.by_phase.active if one.name not in context.lost)
-    surplus = Counter(context.pools[one.name].name for one in counted)
-    surplus -= Counter({pool.name: pool.count for pool in fleet.pools})
+    present = Counter(context.pools[one.name].name for one in counted)
+    wanted = Counter({pool.name: pool.count for pool in fleet.pools})
+    surplus, lacking = present - wanted, (wanted - present).total()
     works = [
         one
         for one in selection.active
@@ -167,6 +169,9 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             found[work.member.name] = work.candidate.reason
             surplus[pool] -= 1
             room.subtract(() if is_extra else (pool, None))
+            # A VM that an edit has made surplus is no surge while another pool lacks one. It waits for the work there.
+            if lacking and not is_extra and _is_shrinking(context, pool):
+                lacking, room[None] = lacking - 1, room[None] + 1
         elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
             others.append(work)
     if others:
@@ -181,6 +186,12 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
+
+
+def _is_shrinking(context: PlanningContext, name: str) -> bool:
+    """Whether a pool has too many VMs even without successors and substitutes."""
+    members = [vm for vm in context.by_phase.active if context.pools[vm.name].name == name]
+    return context.surplus()[name] > len(find_doubles(context, members))
 
 
 def _surge(context: PlanningContext, pool: Pool) -> int:

@@ -729,6 +729,20 @@ def test_broken_voters_free_the_cap() -> None:
     assert web.images[NEW] == 0
 
 
+@pytest.mark.parametrize(("quorum", "left"), [({}, 0), ({}, 1), (None, 0)])
+def test_request_keeps_no_broken_vm(quorum: dict[str, Any] | None, left: int) -> None:
+    """At the cap, a requested replacement in a shrinking pool does not keep the broken VM of a growing one."""
+    placement = {"zones": ["1", "2", "3"], "maxPerZone": 1}
+    web = Web(quorum=quorum, placement=placement, update=quick(0, maxSurge=1), **pools(a=3, b=0))
+    web.missing = int(quorum is None)
+    web.region.add(BadTemplate(image=NEW))
+    web.ask(vm(1))
+    web.edit(**pools(NEW, a=3, b=0))
+    web.until(lambda: web.sent("create"), 5)
+    web.edit(**pools(NEW, a=left, b=3 - left))
+    web.until(lambda: web.serving_by_pool()["b"] == 3 - left and web.images == {OLD: 3})
+
+
 def test_growing_group_keeps_the_cap() -> None:
     """A surplus voter that has to stay until the group has grown counts against the cap of its zone."""
     placement = {"zones": ["1", "2", "3"], "maxPerZone": 2}

@@ -125,22 +125,13 @@ class People:
             if needs_template:
                 world.events.correct_template(ref)
             may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
-            may_need_room |= obstacle == "DomainCap" and (
-                self._keeps_count_of_override(ref) or self._voters_exceed_caps(ref)
-            )
+            may_need_room |= obstacle == "DomainCap" and self._keeps_count_of_override(ref)
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
             elif again and obstacle == "DomainCap":
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
-
-    def _voters_exceed_caps(self, ref: ScaleSetRef) -> bool:
-        """Whether a group has at least two voters more than its caps have places. Only one may share a place, and none goes early."""
-        fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
-        assert fleet is not None
-        places = (fleet.placement.max_per_domain or 0) * len(fleet.placement.zones)
-        return fleet.quorum is not None and 0 < places <= len(now.members) - 2
 
     def _keeps_count_of_override(self, ref: ScaleSetRef) -> bool:
         """Whether a count is still above ``replicas`` after its override has ended. It does not fall in a meltdown."""
