@@ -176,17 +176,23 @@ def _scale_slots(context: PlanningContext, draft: PlanDraft) -> None:
     slot_scaling.scale(starting.with_started(context, draft), draft, _counted(context, draft))
 
 
+def _counted_in_pools(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    apart = {*context.lost, *draft.substituted}
+    return [member for member in _counted(context, draft) if member.name not in apart]
+
+
 def _scale_pools(context: PlanningContext, draft: PlanDraft) -> None:
-    counted = [member for member in _counted(context, draft) if member.name not in context.lost]
-    context = zone_loss.without_suspect_zone(starting.with_started(context, draft))
-    scaling.add_changes(context, draft, counted)
+    context = starting.with_started(context, draft)
+    draft.substituted += affordable.standing_in(context, _counted_in_pools(context, draft))
+    context = zone_loss.without_suspect_zone(context)
+    scaling.add_changes(context, draft, _counted_in_pools(context, draft))
     admission.limit_creations(context, draft)
     naming.add_creations(context, draft)
 
 
 def _find_room(context: PlanningContext, draft: PlanDraft) -> None:
     context = starting.with_started(context, draft)
-    counted = [member for member in _counted(context, draft) if member.name not in context.lost]
+    counted = _counted_in_pools(context, draft)
     if not failed_instances.start_held_vms(context, draft, counted):
         creatable = partial(scaling.creatable, context, counted)
         draft.giving_way = claims.giving_way(context, draft, creatable)

@@ -15,6 +15,7 @@ from controller.core.cost.terms import new_vm
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
+from controller.core.rollout.members import has_size
 from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import slot_of
 
@@ -60,6 +61,20 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     )
 
 
+def standing_in(context: PlanningContext, members: Sequence[Member]) -> tuple[str, ...]:
+    """Return the unaffordable VMs of pools that lack others. They do not count until those exist, and are surplus then.
+
+    While other VMs are replaced, the surge is theirs.
+    """
+    if not context.unaffordable or context.decisions.replacing:
+        return ()
+    others = Counter(
+        context.pools[vm.name].name for vm in members if vm.name not in context.unaffordable
+    )
+    found = ((vm.name, context.pools[vm.name]) for vm in members if vm.name in context.unaffordable)
+    return tuple(name for name, pool in found if others[pool.name] < pool.count)
+
+
 def report(context: PlanningContext, draft: PlanDraft) -> None:
     """Add an entry for each VM that a limit does not allow."""
     draft.blocked += context.over_limit
@@ -91,15 +106,15 @@ class _Growth:
         """
         terms = self.allowed.terms
         kinds = {vm.name: new_vm(pool, vm.instance.size, vm.instance.priority) for vm in doubles}
-        refused: list[str] = []
         for member in sorted(doubles, key=lambda vm: terms.by_price(kinds[vm.name]), reverse=True):
             size, priority = member.instance.size, member.instance.priority
-            # If it was allowed, it stays also with a size that a person has given it.
             vacancies = self.allowed.vacancies(pool)
             has_place = vacancies[priority] > 0
             if not vacancies and self.allowed.count(pool.name) >= pool.count:
                 continue
-            refusal = None if has_place else self.allowed.refusal(pool, size, priority)
+            # If it was allowed, it stays also with a size that a person has given it.
+            is_resized = has_place and not has_size(pool, member)
+            refusal = None if is_resized else self.allowed.refusal(pool, size, priority)
             after = self.allowed.after(pool, size, priority)
             if refusal is None:
                 is_kept = pool.name not in self.refusals and self._pays_for_mix(pool, member)
@@ -107,26 +122,11 @@ class _Growth:
                     self.allowed = after
                 continue
             self.refusals[pool.name] = refusal
+            self.unaffordable.add(member.name)
             is_given_up = member.instance.zone in self.context.fleet.placement.excluded
             if not (is_given_up or terms.surely_exceeds(after.allowed)):
                 words = f"kept, because {terms.excess(after.allowed)}"
                 self.undecided[member.name] = DeletionBlocker(Prevented.COST_LIMIT, words)
-            refused.append(member.name)
-        if refused:
-            self.unaffordable.update(refused)
-            self._wait_for(pool, len(refused))
-
-    def _wait_for(self, pool: Pool, refused: int) -> None:
-        """Leave the last vacancies of a pool out of its count until the refused VMs that stand in them are gone.
-
-        The record keeps them. Any further vacancies are filled first, so that few VMs are missing at a time.
-        """
-        terms, vacant = self.allowed.terms, self.allowed.vacant
-        waiting = Counter(one for one in vacant.elements() if one.pool == pool.name)
-        if waiting.total() <= refused:
-            # No other pool gets their money.
-            terms = replace(terms, apart=terms.apart + waiting)
-            self.allowed = replace(self.allowed, vacant=vacant - waiting, terms=terms)
 
     def grow(self, pool: Pool) -> None:
         """Allow the cheapest new VMs of a pool, in the order of its Spot mix."""
@@ -164,11 +164,11 @@ def _counts(context: PlanningContext, growth: _Growth, single: Sequence[Member])
     # The VMs that an edit takes from a pool serve in place of refused ones, so the fleet goes on wanting them.
     surplus = (present - places).total() + len(context.by_phase.outside)
     undeletable = Counter(vm.pool for vm in growth.allowed.kept.elements()) - places
-    standing_in = min(surplus, growth.allowed.released.total() + undeletable.total())
+    serving = min(surplus, growth.allowed.released.total() + undeletable.total())
     for pool in (pool for pool in context.fleet.pools if pool.name in growth.refusals):
         allowed = max(growth.allowed.count(pool.name), _highest_slot(context, pool))
-        counts[pool.name] = min(pool.count, allowed + standing_in)
-        standing_in -= max(0, counts[pool.name] - allowed)
+        counts[pool.name] = min(pool.count, allowed + serving)
+        serving -= max(0, counts[pool.name] - allowed)
     return counts
 
 

@@ -28,27 +28,21 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     serving = Counter(one.pool or "" for one in others if _serves(one, observed))
     # A pool that has become smaller keeps its VMs until another one may grow.
     most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
-    count = min(fleet.count, (most & (allowed or serving)).total())
-    # A second VM in one place fills no vacancy, so it may go while the fleet lacks others.
-    doubles = _deleted_doubles(observed, plan)
-    left = sum(_serves(vm, observed) for vm in observed.owned if vm.name not in doubles)
-    return min(count, left) if doubles else count
+    return min(fleet.count, (most & (allowed or serving)).total())
 
 
-def _deleted_doubles(observed: Observed, plan: Plan) -> set[str]:
-    """Return the victims of a scale-in if the place of each keeps a VM, which must serve if the victim does. Otherwise none."""
-    steps = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
-    taken = {victim.instance for step in steps for victim in step.victims}
-    victims = set(plan.victims)
-    staying = [vm for vm in observed.owned if vm.name not in victims]
-    filled = {name for vm in staying for name in _places_of(vm)}
-    served = {name for vm in staying if _serves(vm, observed) for name in _places_of(vm)}
-    is_double = (
-        _places_of(vm) & (served if _serves(vm, observed) else filled)
-        for vm in observed.owned
-        if vm.name in taken
-    )
-    return taken if all(is_double) else set()
+def surplus(fleet: Fleet, observed: Observed) -> Counter[str]:
+    """Return by how many VMs each pool may exceed its replicas: a second VM in one place fills no vacancy."""
+    found: Counter[str] = Counter()
+    if not (observed.costs and observed.costs.limits):
+        return found
+    places = {vm.name for vm in observed.owned}
+    for vm in observed.owned:
+        named = _places_of(vm) - {vm.name}
+        pool = fleet.pools[0].name if len(fleet.pools) == 1 else vm.pool or ""
+        found[pool] += bool(named & places)
+        places |= named
+    return found
 
 
 def taken_for_the_limit(fleet: Fleet, observed: Observed, plan: Plan) -> list[str]:

@@ -237,7 +237,7 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     outside = {one.name for one in observed.owned if one.pool and one.pool not in known}
     left = _size(observed, now, without={*plan.victims, *outside})
     after = left + len(plan.creates)
-    surge = disruption.allowed_surplus(fleet, observed).total()
+    surge = _additional(fleet, observed).total()
     replaced = disruption.replaced_names(plan)
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
@@ -258,7 +258,7 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
     """No pool grows beyond its replicas, even if another pool cannot shrink."""
     created = Counter(create.pool for create in plan.creates)
     victims = set(plan.victims)
-    surge = disruption.allowed_surplus(fleet, observed)
+    surge = _additional(fleet, observed)
     surge += guard_zone_loss.surplus(fleet, observed, plan)
     for pool in fleet.pools:
         staying = sum(
@@ -274,6 +274,10 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
     unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
     for name in unknown:
         yield f"VMs would be created in pool {name}, which is not in the spec"
+
+
+def _additional(fleet: Fleet, observed: Observed) -> Counter[str]:
+    return disruption.allowed_surplus(fleet, observed) | guard_cost.surplus(fleet, observed)
 
 
 def _size(observed: Observed, now: datetime, without: Collection[str] = ()) -> int:

@@ -53,6 +53,10 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         return
     busy = {one.name for one in draft.deleted}
     busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
+    busy |= context.unaffordable
+    # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
+    if context.observed.costs:
+        busy |= {name for name, first in doubles.items() if first in context.disruption_records}
     # The next pass may want another count. But if a deletion failed, a cost limit would then allow both VMs.
     certain = () if context.observed.costs else draft.deleted
     replaced = (one for one in certain if draft.admitted[one.name].kind & WORK)
@@ -61,7 +65,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     steps = [
         Tag(one.name, {stale[one.name]: None}, Reason.SUBSTITUTE_KEPT, why)
         for one in active
-        if one.name in stale and one.name not in busy | context.unaffordable
+        if one.name in stale and one.name not in busy
         if not too_many[context.pools[one.name].name] and may_tag(context, one)
         if not tag_copies.obstacle(context, one, {})
     ]

@@ -13,6 +13,7 @@ from controller.core.model import tags
 from controller.core.model.prices import Prices
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Victim
+from controller.spec.values import Action
 from providers.operations import PowerOperation, TagChange
 from providers.simulated.world.scenario import (
     Call,
@@ -21,7 +22,7 @@ from providers.simulated.world.scenario import (
     CapacityLimit,
     ZoneOutage,
 )
-from tests.features.cost.priced import LARGE, PRICES, PricedFleet
+from tests.features.cost.priced import LARGE, PRICES, SMALL, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.thorough import THOROUGH
@@ -59,8 +60,8 @@ def test_vacancy_outlasts_a_lowered_limit() -> None:
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
-def test_helper_serves_until_one_vacancy_remains() -> None:
-    """If two Spot VMs are lost during the restart of a Regular one, the additional VM is deleted only when three others serve."""
+def test_helper_serves_until_vacancies_are_filled() -> None:
+    """If two Spot VMs are lost during the restart of a Regular one, the additional VM is deleted only when both are replaced."""
     web = restarting_regular_vm(2.5)
     web.scenario(capacity=tuple(CapacityLimit(0, zone) for zone in "123"))
     web.evict(vm(3))
@@ -68,8 +69,9 @@ def test_helper_serves_until_one_vacancy_remains() -> None:
     web.run(20)
     assert web.serving == {vm(1), vm(2), vm(5)}
     web.scenario(capacity=())
-    web.missing = 1
-    web.run(40)
+    web.until(lambda: len(web.serving) >= 4, 30)
+    web.missing = 0
+    web.run(20)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
@@ -98,11 +100,54 @@ def test_helper_succeeds_no_spot_vm() -> None:
     web.hold(vm(5))
     web.edit(operations=[])
     web.run(5)
+    web.missing = 0
     web.ask(vm(4))
     web.run(5)
     web.hold(vm(5), value=None)
     web.run(30)
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def test_spot_replacement_beside_a_helper() -> None:
+    """If a Spot VM is replaced right after the restart of a Regular one, four VMs serve throughout."""
+    web = restarting_regular_vm(2.5)
+    web.missing = 0
+    web.ask(vm(4))
+    web.run(20)
+    assert vm(4) not in web.vms
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def test_substitute_of_restarted_vm_stays_unrecorded() -> None:
+    """A Regular substitute does not get the place of a Spot VM that is lost while its own VM is restarted."""
+    web = PricedFleet(3.5, replicas=5, spot={"baseRegular": 3}, repair=GROW)
+    web.missing = 3
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(web.vms[vm(3)].zone, now, now + 60 * 6))
+    web.until(lambda: web.sent("create"), 6)
+    web.run(1)
+    web.hold(vm(6))
+    web.run(20)
+    web.ask(vm(3), action=Action.RESTART)
+    web.run(1)
+    web.evict(vm(4))
+    web.run(10)
+    web.hold(vm(6), value=None)
+    web.run(20)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 3 + ["Spot"] * 2
+
+
+def test_large_helper_leaves_a_small_vacancy() -> None:
+    """If a small VM is lost during the restart of a large one, the additional large VM does not stay in its place."""
+    web = PricedFleet(5, replicas=2, sizes=[LARGE, SMALL], update=quick(maxSurge=1))
+    web.edit(replicas=3)
+    web.converge()
+    web.missing = 1
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.lose(vm(3))
+    web.run(20)
+    assert web.sizes == {LARGE: 2, SMALL: 1}
 
 
 class ShortFleet(PricedFleet):

@@ -410,6 +410,9 @@ class DisruptionChecker(InvariantChecker):
                 if (record := at.disruption_records.get(vm.name))
                 if record.reason in REPLACED and not record.is_by_person
             }
+            # Under a cost limit, the additional VM of finished work can stay until a cheaper one that is lost is replaced.
+            if self.world.options.traits.cost is not None:
+                marked |= {vm.tags.get(tags.REPLACES) for _, vm in own} & {vm.name for _, vm in own}
             beside = {vm.name for at, vm in own if vm.name in at.roles}
             # A VM that was created for another purpose may stand in for one of a lost zone, without the tag of a substitute.
             growing = own if fleet.grows_after_zone_loss else ()
