@@ -408,5 +408,7 @@ def _with_override(
         return without_override(one, rules, existing, now)
     wanted = override.replicas
     if rules:
-        wanted = max(rules.min_replicas, min(wanted, max(rules.max_replicas, one.count)))
-    return one.changed_to(max(wanted, one.count) if override.is_minimum else wanted, now)
+        wanted = min(wanted, max(rules.max_replicas, one.count))
+    # A minimum starts no more VMs than it names while a schedule lets fewer than ``minReplicas`` run.
+    least = one.count if override.is_minimum else rules.min_replicas if rules else 0
+    return one.changed_to(max(wanted, least), now)

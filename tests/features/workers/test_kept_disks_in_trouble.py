@@ -103,6 +103,15 @@ def test_started_vms_outlast_a_lost_block() -> None:
     assert web.sent("delete") == []
 
 
+def test_low_minimum_at_night() -> None:
+    """If ``minReplicas`` is raised above the minimum of an override at night, no further VM runs and nothing more is written."""
+    web = at_night()
+    web.scale(3, is_minimum=True)
+    web.edit(autoscale=web.spec["autoscale"] | {"minReplicas": 4, "maxReplicas": 4})
+    web.run(15)
+    assert (web.serving, web.last.outcomes) == (ALL, ())
+
+
 def test_room_for_records() -> None:
     """A spec must leave tags for the lists of kept VMs and of VMs to clean up."""
     spec = {"autoscale": rules(), "scaleIn": KEEP, "goneHooks": ["runner"]}
