@@ -22,6 +22,7 @@ from controller.core.model.availability import (
     is_surely_off,
 )
 from controller.core.model.pools import assign_pools, assign_with_role
+from controller.core.model.reasons import Reason
 from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.spread import Cell, Layout
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.availability import Answer, Availability
     from controller.core.model.observed import Member, Memory, Observed
-    from controller.core.model.reasons import Blocked, Reason
+    from controller.core.model.reasons import Blocked
     from controller.core.model.serials import OpenSerials
     from controller.core.placement.successor_places import Awaited
     from controller.core.protection.deletion_blockers import DeletionBlockers
@@ -233,6 +234,12 @@ class PlanningContext:
         by_phase = self.by_phase
         off = sum(not self.counts(member) for member in (*by_phase.failed, *by_phase.outside))
         return len(by_phase.active) + len(by_phase.failed) + len(by_phase.outside) - off
+
+    @property
+    def marked_for_scale_in(self) -> set[str]:
+        """The VMs whose drain a scale-in has begun. It prefers them."""
+        records = self.disruption_records.items()
+        return {name for name, record in records if record.reason is Reason.SCALE_IN}
 
     def counts(self, member: Member) -> bool:
         """Whether a VM counts towards the size of the fleet: it is no failed or evicted VM that is certainly off."""

@@ -109,8 +109,7 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
     """Return each reason that applies to a VM, the most urgent first."""
     if advance.is_stopped(context):
         return ()
-    records = context.disruption_records.items()
-    scaled_in = {name for name, record in records if record.reason is Reason.SCALE_IN}
+    scaled_in = context.marked_for_scale_in
     return [
         _with_rules(context, cause, candidate)
         for cause in CAUSES

@@ -212,9 +212,8 @@ def _broken_victims(context: PlanningContext) -> Counter[str]:
     """
     return Counter(
         context.pools[name].name
-        for name, record in context.disruption_records.items()
-        if record.reason is Reason.SCALE_IN and name in context.pools
-        if context.health[name] is Answer.NO
+        for name in context.marked_for_scale_in
+        if name in context.pools and context.health[name] is Answer.NO
     )
 
 

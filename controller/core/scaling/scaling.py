@@ -424,11 +424,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         now=context.now,
         unanswered=_requested_before(context),
         ranks=current.ranks,
-        drained={
-            name
-            for name, record in context.disruption_records.items()
-            if record.reason is Reason.SCALE_IN
-        },
+        drained=context.marked_for_scale_in,
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
     # New VMs of other pools are placed as if those that wait for them were already deleted.

@@ -66,9 +66,11 @@ def _scale_in(context: PlanningContext, draft: PlanDraft, active: Sequence[Membe
 def _above_replicas(
     context: PlanningContext, pool: Pool, members: Sequence[Member]
 ) -> list[tuple[Slot, Member]]:
+    """Return the highest slots first, except that a VM whose drain has begun keeps its turn."""
     slots = ((slot_of(context.fleet.ref, one.instance), one) for one in members)
     above = [(slot, one) for slot, one in slots if slot and slot.number > pool.count]
-    return sorted(above, key=lambda one: one[0], reverse=True)
+    drained = context.marked_for_scale_in
+    return sorted(above, key=lambda one: (one[1].name in drained, one[0]), reverse=True)
 
 
 def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:

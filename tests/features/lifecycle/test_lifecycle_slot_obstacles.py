@@ -13,6 +13,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.stateful import record
 from controller.core.stateful.names import DiskName, Slot
 from providers.errors import Rejected
+from providers.operations import PowerOperation
 from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import CapacityLimit, KnownSubnet
@@ -29,6 +30,18 @@ def mistyped_subnet(**disk: Any) -> dict[str, Any]:
     template = with_disks(**disk)
     template["network"]["subnet"] += "-typo"
     return template
+
+
+def test_drained_slot_keeps_its_turn() -> None:
+    """If only one of two surplus slots can be emptied, the drain that has begun is not undone for the higher slot."""
+    web = SlotFleet(replicas=4, drain={"timeoutMinutes": 5})
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.hold(vm(4))
+    web.edit(replicas=2)
+    web.until(lambda: vm(3) in web.disruption_records, 5)
+    web.hold(vm(4), value=None)
+    web.run(15)
+    assert web.names("delete") == [vm(3)]
 
 
 def set_quota(web: SlotFleet, size: str, limit: int) -> None:
