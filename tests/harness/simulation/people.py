@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.autoscale.counts import most_replicas
 from controller.core.model.reasons import Prevented
 from controller.core.model.tag_values import joined
 from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, REPLICAS, SLOT, owner_mark
@@ -146,15 +148,26 @@ class People:
         )
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
-        """Whether no template helps: the cost limit refuses voters, or the successors of a removed pool or of Spot VMs."""
+        """Whether no template helps: the cost limit refuses voters, the VMs that an edit moves between pools, or Regular successors."""
         world, desired = self._world, self._world.desired[ref.name]
         fleet, vms = world.spec_of(ref), world.checker.moment(ref).members.values()
         if obstacle != "RolloutStuck":
-            has_removed_pool = fleet and any(pool_of(fleet, vm) is None for vm in vms)
-            return bool(desired.traits.quorum or has_removed_pool) and obstacle == "CostLimit"
+            return bool(desired.traits.quorum or self._is_moving(ref)) and obstacle == "CostLimit"
         pools = (pool_of(fleet, vm) for vm in vms if fleet and vm.priority is Priority.SPOT)
         has_dearer = any(pool and pool.spot is None for pool in pools)
         return has_dearer and bool(self._waiting(ref, Prevented.COST_LIMIT))
+
+    def _is_moving(self, ref: ScaleSetRef) -> bool:
+        """Whether a pool is removed, or has more VMs than its spec allows while another one lacks some."""
+        fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
+        assert fleet is not None
+        pools = [pool_of(fleet, vm) for vm in now.members.values()]
+        sizes = Counter(pool.name for pool in pools if pool)
+        has_surplus = any(sizes[pool.name] > most_replicas(pool) for pool in fleet.pools)
+        lacks = any(
+            sizes[pool.name] < (recorded_count(pool, now) or pool.replicas) for pool in fleet.pools
+        )
+        return None in pools or (has_surplus and lacks)
 
     def approve_specs(self) -> None:
         """Commit approvals of everything that the specs ask for."""
