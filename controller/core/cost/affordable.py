@@ -113,7 +113,8 @@ class _Growth:
             if not vacancies and self.allowed.count(pool.name) >= pool.count:
                 continue
             # If it was allowed, it stays also with a size that a person has given it.
-            is_resized = has_place and not has_size(pool, member)
+            is_known_size = has_size(pool, member) or kinds[member.name] in self.allowed.kept
+            is_resized = has_place and not is_known_size
             refusal = None if is_resized else self.allowed.refusal(pool, size, priority)
             after = self.allowed.after(pool, size, priority)
             if refusal is None:

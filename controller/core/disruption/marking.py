@@ -238,17 +238,24 @@ def _leftovers(context: PlanningContext, replaced: Collection[str]) -> Counter[s
     """Count the substitutes of each pool that a scale-in is about to remove.
 
     One that is protected, or that the floor keeps for a VM which does not serve, would make other pools wait for good.
+    A VM that is starting ends that wait by itself.
     """
     originals = context.pools.keys() - replaced
     unused = [vm for vm in context.by_phase.active if vm.instance.tags.get(REPLACES) in originals]
     if not unused:
         return Counter()
     ledger = ledger_for_scale_in(context, context.by_phase.active)
+    starting = {
+        context.pools[vm.name].name
+        for vm in context.by_phase.active
+        if context.availability[vm.name].is_starting
+    }
     return Counter(
         context.pools[vm.name].name
         for vm in unused
         if context.blockers.may_delete(vm.name)
-        if not floor.shortage(ledger, Proposal(vm, Kind.SCALE_IN, Reason.SCALE_IN))
+        if context.pools[vm.name].name in starting
+        or not floor.shortage(ledger, Proposal(vm, Kind.SCALE_IN, Reason.SCALE_IN))
     )
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.cost.record import parse_record
 from controller.core.model import tag_values
-from controller.core.model.availability import Answer, serves
+from controller.core.model.availability import Answer, Phase, classify, serves
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.tags import COST, REPLACES, SUBSTITUTE_FOR
 
@@ -36,11 +36,15 @@ def surplus(fleet: Fleet, observed: Observed) -> Counter[str]:
     found: Counter[str] = Counter()
     if not (observed.costs and observed.costs.limits):
         return found
-    places = {vm.name for vm in observed.owned}
-    for vm in observed.owned:
+    now = observed.observed_at
+    vms = {vm.name: vm for vm in observed.owned if classify(vm.instance, now) is not Phase.DELETING}
+    places = set(vms)
+    for vm in vms.values():
         named = _places_of(vm) - {vm.name}
         pool = fleet.pools[0].name if len(fleet.pools) == 1 else vm.pool or ""
-        found[pool] += bool(named & places)
+        # ``zone_loss.surplus`` counts these.
+        is_counted = fleet.grows_after_zone_loss and vm.instance.tags.get(SUBSTITUTE_FOR) in vms
+        found[pool] += bool(named & places) and not is_counted
         places |= named
     return found
 

@@ -13,6 +13,7 @@ from controller.core.model.reasons import REPLACEMENTS, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
 from controller.core.rollout import outage
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.zone_loss import lost, tagging
 
 if TYPE_CHECKING:
@@ -100,10 +101,15 @@ def _name_substitutes(context: PlanningContext, draft: PlanDraft) -> None:
 def _beyond_count(
     context: PlanningContext, creates: Sequence[Create], waiting: Sequence[Member]
 ) -> Counter[str]:
-    """Count the new VMs that each pool would have too many if the lost VMs without a substitute came back."""
+    """Count the new VMs that each pool would have too many if the lost VMs without a substitute came back.
+
+    The second VM in a place would go then, so it does not count.
+    """
     apart = {*context.lost, *context.decisions.replacing}
-    counted = (vm for vm in context.by_phase.active if creates and vm.name not in apart)
-    sizes = Counter(context.pools[vm.name].name for vm in (*counted, *waiting))
+    counted = [vm for vm in context.by_phase.active if creates and vm.name not in apart]
+    counted += waiting
+    doubles = find_doubles(context, counted)
+    sizes = Counter(context.pools[vm.name].name for vm in counted if vm.name not in doubles)
     sizes.update(step.pool for step in creates)
     return sizes - Counter({pool.name: pool.count for pool in context.fleet.pools})
 

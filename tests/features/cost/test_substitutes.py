@@ -137,17 +137,65 @@ def test_substitute_of_restarted_vm_stays_unrecorded() -> None:
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 3 + ["Spot"] * 2
 
 
-def test_large_helper_leaves_a_small_vacancy() -> None:
+@pytest.mark.parametrize("sizes", [[LARGE, SMALL], [SMALL]])
+def test_large_helper_leaves_a_small_vacancy(sizes: list[str]) -> None:
     """If a small VM is lost during the restart of a large one, the additional large VM does not stay in its place."""
-    web = PricedFleet(5, replicas=2, sizes=[LARGE, SMALL], update=quick(maxSurge=1))
+    web = PricedFleet(5, replicas=2, sizes=[LARGE, SMALL])
     web.edit(replicas=3)
     web.converge()
     web.missing = 1
     web.edit(operations=[RESTART | {"members": [vm(1)]}])
     web.until(lambda: web.sent("restart"))
     web.lose(vm(3))
+    web.edit(sizes=sizes)
     web.run(20)
     assert web.sizes == {LARGE: 2, SMALL: 1}
+
+
+def test_helper_keeps_the_surge() -> None:
+    """While a lost VM is replaced beside a dearer helper, a replacement in another pool waits for ``maxSurge``."""
+    spec = pools(a=4, b=2)
+    spec["pools"][0]["spot"] = {"baseRegular": 2}
+    web = PricedFleet(4.5, update=quick(maxSurge=1), **spec)
+    web.missing = 1
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.evict(vm(3))
+    web.run(2)
+    web.ask(vm(5))
+    web.until(lambda: vm(5) not in web.vms, 20)
+    assert max(one.zones.total() for one in web.passes) == 7
+
+
+def test_spot_vm_is_no_regular_substitute() -> None:
+    """A Spot VM that fills a vacancy beside a helper is not deleted as the substitute of a Regular VM whose zone returns."""
+    web = PricedFleet(
+        2.5, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=2), repair=GROW
+    )
+    web.missing = 2
+    web.edit(operations=[RESTART | {"members": [vm(1), vm(2)]}])
+    web.until(lambda: web.sent("restart"))
+    web.evict(vm(4))
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(web.vms[vm(2)].zone, now, now + 60 * 8))
+    web.run(2)
+    web.ask(vm(5))
+    web.run(30)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
+
+
+def test_guard_counts_a_substitute_once() -> None:
+    """Under a cost limit, the guard refuses a further VM beside the substitute for one of a lost zone."""
+    web = PricedFleet(3, repair=GROW)
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage("2", now, now + 3600))
+    web.until(lambda: web.sent("create"), 6)
+    (step,) = web.plan.creates
+    web.run(3)
+    further = replace(step, instance=vm(5), reason=Reason.SCALE_OUT, substitute_for="")
+    plan, seen = replace(web.plan, steps=(further,)), web.last.observed
+    found = guard.check(web.fleet, seen, plan, seen.observed_at)
+    assert "the fleet would have 5 VMs; the spec wants 3" in found
 
 
 class ShortFleet(PricedFleet):

@@ -19,6 +19,7 @@ from controller.spec.values import Action
 from providers.base import (
     Health,
     InstallPatches,
+    InstanceRequest,
     PowerOperation,
     ScaleSetRequest,
     SetUserData,
@@ -412,7 +413,10 @@ class DisruptionChecker(InvariantChecker):
             }
             # Under a cost limit, the additional VM of finished work can stay until a cheaper one that is lost is replaced.
             if self.world.options.traits.cost is not None:
-                marked |= {vm.tags.get(tags.REPLACES) for _, vm in own} & {vm.name for _, vm in own}
+                assert isinstance(change.request, InstanceRequest)
+                kind = (change.request.size.lower(), change.request.priority)
+                unlike = (vm for _, vm in own if (vm.size.lower(), vm.priority) != kind)
+                marked |= {vm.tags.get(tags.REPLACES) for vm in unlike} & {vm.name for _, vm in own}
             beside = {vm.name for at, vm in own if vm.name in at.roles}
             # A VM that was created for another purpose may stand in for one of a lost zone, without the tag of a substitute.
             growing = own if fleet.grows_after_zone_loss else ()

@@ -9,7 +9,17 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import most_replicas
 from controller.core.model.reasons import Prevented
 from controller.core.model.tag_values import joined
-from controller.core.model.tags import FLEET, OWNER, POOL, RELEASED, REPLICAS, SLOT, owner_mark
+from controller.core.model.tags import (
+    FLEET,
+    OWNER,
+    POOL,
+    RELEASED,
+    REPLACES,
+    REPLICAS,
+    SLOT,
+    SUBSTITUTE_FOR,
+    owner_mark,
+)
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
 from providers.simulated.world import events
@@ -161,7 +171,13 @@ class People:
         """Whether a pool is removed, or has more VMs than its spec allows while another one lacks some."""
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         assert fleet is not None
-        pools = [pool_of(fleet, vm) for vm in now.members.values()]
+        # A successor or substitute is no surplus that an edit has left.
+        single = (
+            vm
+            for vm in now.members.values()
+            if now.members.keys().isdisjoint(map(vm.tags.get, (REPLACES, SUBSTITUTE_FOR)))
+        )
+        pools = [pool_of(fleet, vm) for vm in single]
         sizes = Counter(pool.name for pool in pools if pool)
         has_surplus = any(sizes[pool.name] > most_replicas(pool) for pool in fleet.pools)
         lacks = any(
