@@ -456,7 +456,16 @@ def claims_stall(report: PassReport) -> bool:
     awaits_retry = has_failed or _has_failed_read(report) or stalled.reason == Prevented.NO_PROGRESS
     # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
     awaits_job = "the drain is overdue: it is busy" in stalled.message
-    return stalled.status is ConditionStatus.TRUE and not (awaits_retry or awaits_job)
+    return stalled.status is ConditionStatus.TRUE and not (
+        awaits_retry or awaits_job or _awaits_load(report)
+    )
+
+
+def _awaits_load(report: PassReport) -> bool:
+    """Whether a fleet lacks a template until an earlier wave tries it. Without a person, only a scale-out there does that."""
+    waits = (rollout.waits or "" for rollout in (report.plan.rollouts if report.plan else ()))
+    is_untried = any("no VM has served with its template" in words for words in waits)
+    return is_untried and condition(report, "Stalled").reason == Prevented.TEMPLATE_UNKNOWN
 
 
 def _tries_to_create(plan: Plan) -> bool:
