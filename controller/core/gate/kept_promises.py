@@ -179,12 +179,14 @@ def moves(
     is_changing = by_phase.creating or by_phase.deleting or is_replacing
     if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
         return
-    for pool in sorted(rule.promises.pools(survival), key=lambda pool: pool is not shrinking):
+    group = rule.promises.pools(survival)
+    # The successor of another VM has used the surge, also in the pass in which that VM loses its turn.
+    own = (vm for pool in group for vm in context.members_of(pool, by_phase.active))
+    if any(vm.instance.tags.get(REPLACES) in marked for vm in own):
+        return
+    for pool in sorted(group, key=lambda pool: pool is not shrinking):
         room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
-        # The successor of another VM has used the surge, also in the pass in which that VM loses its turn.
-        own = context.members_of(pool, by_phase.active)
-        has_successor = any(vm.instance.tags.get(REPLACES) in marked for vm in own)
-        if any(room.values()) and rule.left[pool.name] >= pool.count and not has_successor:
+        if any(room.values()) and rule.left[pool.name] >= pool.count:
             surge = max(1, budget_of(context.fleet, pool).surge)
             yield pool, min(rule.lacking(survival), surge), room
 
