@@ -18,6 +18,7 @@ from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants import features
 from tests.harness.simulation.moments import (
     domain_of,
+    image_in,
     is_being_updated,
     limits_of,
     pool_of,
@@ -313,8 +314,9 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
             rollouts = filter(None, (moment.rollout(one.pool) for moment in one.moments))
             return (
                 is_being_updated(vm)
-                # A VM that has joined from another pool may differ only in its size.
+                # A VM that has joined from another pool may differ only in its size, or in its operating system.
                 or vm.size not in {size.name for size in one.pool.sizes}
+                or image_in(vm.document)[0] != image_in(one.pool.template.document)[0]
                 # A rollback may begin in the pass that deletes a VM which has failed.
                 or (vm.name in truth.seen_unhealthy and not one.was_healthy)
                 or any(
