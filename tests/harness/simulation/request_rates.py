@@ -45,6 +45,7 @@ class _Fleet:
     """Requests and passes of one process for one fleet."""
 
     until: dict[str, float] = field(default_factory=dict)
+    void: set[str] = field(default_factory=set)
     answered_at: dict[str, float] = field(default_factory=dict)
     rejected: int = 0
     accepted: int = 0
@@ -134,15 +135,16 @@ class Rates:
         if isinstance(error, Throttled):
             one.until[what] = self._world.now + (error.until - its_now).total_seconds()
             one.answered_at[what] = self._world.now
+            one.void.discard(what)
         if what in _CHANGES:
             one.accepted += error is None
             one.rejected += error is not None and not isinstance(error, Conflict)
 
     def clock_set(self, host: str) -> None:
-        """The clock of a host was changed, so that earlier Retry-After times are void."""
+        """The clock of a host was changed, so that earlier Retry-After times are void. A process may still wait for them."""
         for (process, _), one in self._fleets.items():
             if process.host == host:
-                one.until.clear()
+                one.void.update(one.until)
 
     def ended(self, name: str, report: PassReport) -> None:
         """A process has ended a pass."""
@@ -180,7 +182,8 @@ class Rates:
         """I12: a process sends no request before the Retry-After time of an earlier response of the same kind and fleet."""
         until, now = one.until.get(what, -1.0), self._world.now
         if (
-            now + _RECEIVED_SECONDS < until
+            what not in one.void
+            and now + _RECEIVED_SECONDS < until
             and now > one.answered_at.get(what, now) + _RECEIVED_SECONDS
         ):
             self._world.report(
