@@ -164,17 +164,18 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_busy = is_draining or is_in_progress
     # Only its record tells a repair what it has tried. Other work would erase that, and then give way to it.
     gives_way = reason in PLANNED_RESTARTS or (can_wait and is_down and not cures)
-    erases_repair = gives_way and was_sent and record is not None and record.reason in REPAIRS
+    has_tried = was_sent or (record is not None and record.action is Action.REPLACE)
+    erases_repair = gives_way and has_tried and record is not None and record.reason in REPAIRS
 
     criteria = (
         reason is Reason.ASKED,
         is_possible and candidate.is_imminent,
         replaces_broken_vm and not is_busy,
         completes_request,
-        continues_drain,
+        continues_drain and not erases_repair,
         replaces_broken_vm,
         is_possible and is_repair,
-        is_possible and has_begun,
+        is_possible and has_begun and not erases_repair,
         is_possible and not erases_repair,
         is_marked,
         reason in {Reason.UNHEALTHY, Reason.DRIFTED},

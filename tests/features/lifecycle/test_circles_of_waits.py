@@ -350,6 +350,20 @@ def test_dead_vm_needs_no_window(reason: str) -> None:
     assert (web.names("delete"), web.stalled) == ([vm(1)], None)
 
 
+def test_rebalancing_resets_no_repair() -> None:
+    """A dead VM in an excluded zone is restarted once and then replaced, although no VM can be created to rebalance it."""
+    repair = {"actions": ["Restart", "Replace"], "graceMinutes": 1}
+    web = RunningFleet(repair=repair, drain={"timeoutMinutes": 3})
+    web.skip(A_DAY)
+    web.missing = 1
+    web.scenario(quotas={"cores": 0})
+    web.region.make_unhealthy(vm(1))
+    placement = {"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]}
+    web.edit(placement=placement, rebalance={"cooldownMinutes": 1})
+    web.run(40)
+    assert (web.names("restart"), web.names("delete")) == ([vm(1)], [vm(1)])
+
+
 def test_degraded_vm_waits_for_its_window() -> None:
     """An expired VM with a failed operation may serve, so it is replaced only in the next window, and needs no person shortly before."""
     closed = {"deny": [{"from": "11:00", "until": "15:00", "timeZone": "UTC"}]}
