@@ -97,6 +97,16 @@ class Outcomes:
         self.carry_out(one, state)
         if state.waits is None:
             self.add(one, replace(record, restoring=False), stage, waits)
+        elif (
+            waits and _is_given_up(one) and state.calls and state.waits.reason is Prevented.DRAINING
+        ):
+            # The hook of a dead VM may be pending for ever, which must not hide what its replacement waits for.
+            self.add(one, record, stage, waits)
         else:
             is_off = state.waits.reason is Prevented.SWITCHED_OFF
             self.add(one, record, Stage.RESTING if is_off else Stage.RESTORING, state.waits)
+
+
+def _is_given_up(one: Candidate) -> bool:
+    """Whether a repair has no attempt left but to replace a VM."""
+    return one.reason is Reason.UNHEALTHY and one.action is Action.REPLACE

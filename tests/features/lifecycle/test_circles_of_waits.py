@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controller.core.model import tags
+from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
@@ -362,6 +363,22 @@ def test_rebalancing_resets_no_repair() -> None:
     web.edit(placement=placement, rebalance={"cooldownMinutes": 1})
     web.run(40)
     assert (web.names("restart"), web.names("delete")) == ([vm(1)], [vm(1)])
+
+
+def test_pending_cancel_hides_no_stall() -> None:
+    """A dead VM that gets no successor stalls its fleet, although its hook never finishes putting it back."""
+    repair = {"actions": ["Redeploy", "Replace"], "graceMinutes": 1}
+    drain = {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = RunningFleet({"node": HookResult.PENDING}, repair=repair, drain=drain)
+    web.skip(A_DAY)
+    web.missing = 1
+    web.scenario(quotas={"cores": 0})
+    web.region.make_unhealthy(vm(1))
+    web.run(30)
+    assert web.stalled == "Quota"
+    web.scenario(quotas={"cores": 100})
+    web.converge()
+    assert web.names("redeploy", "delete") == [vm(1), vm(1)]
 
 
 def test_degraded_vm_waits_for_its_window() -> None:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
-from tests.harness.running_fleet import RunningFleet, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -35,3 +37,25 @@ def test_broken_voter_before_drained_one(broken: int) -> None:
     web.region.make_unhealthy(name)
     web.until(lambda: web.sent("delete"))
     assert web.names("delete") == [name]
+
+
+def test_successor_elsewhere_stops_a_move() -> None:
+    """No voter is moved in one pool while the successor of a voter in another pool has the surge."""
+
+    def spec(image: str, a: int, b: int) -> dict[str, Any]:
+        found = pools(a=a, b=b)
+        found["pools"][0]["template"] = template(image)
+        return found
+
+    web = RunningFleet(quorum={}, update=quick(maxSurge=1, steps=[]), **spec(OLD, 1, 2))
+    web.pass_seconds = 5
+    web.edit(**spec(NEW, 1, 2))
+    web.until(lambda: web.sent("create"))
+    # The VM that pool b has too many of counts as a second surge in the check of each request.
+    web.edit(update=quick(maxSurge=2, steps=[]), **spec(NEW, 2, 1))
+    web.until(lambda: len(web.sent("install")) == 2)
+    web.edit(update=quick(maxSurge=1, steps=[]), **spec("3.0.0", 2, 1))
+    web.one_pass()
+    web.edit(**spec("3.0.0", 1, 2))
+    web.run(0.2)
+    assert web.names("create") == [vm(4), vm(5)]

@@ -180,7 +180,7 @@ class Ending:
             earlier = self._stalls.get(ref.name)
             if earlier and earlier.status.desired != report.status.desired:
                 del self._stalls[ref.name]
-            if outcomes.claims_stall(report):
+            if outcomes.claims_stall(report, follows_load=bool(world.options.traits.autoscale)):
                 self._stalls[ref.name] = report
 
     def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:

@@ -446,7 +446,7 @@ def true_stall(it: Situation, reports: Iterable[PassReport]) -> str:
     return ""
 
 
-def claims_stall(report: PassReport) -> bool:
+def claims_stall(report: PassReport, *, follows_load: bool) -> bool:
     """Whether a report says that the fleet is stalled, and not just until what has failed is tried again."""
     stalled, memory = condition(report, "Stalled"), report.memory
     is_trying = memory.half_open and report.plan and _tries_to_create(report.plan)
@@ -457,7 +457,7 @@ def claims_stall(report: PassReport) -> bool:
     # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
     awaits_job = "the drain is overdue: it is busy" in stalled.message
     return stalled.status is ConditionStatus.TRUE and not (
-        awaits_retry or awaits_job or _awaits_load(report)
+        awaits_retry or awaits_job or (follows_load and _awaits_load(report))
     )
 
 
