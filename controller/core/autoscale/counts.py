@@ -174,7 +174,7 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         if existing[name] <= entry.count:
             possible = min(entry.highest, existing[name] + evicted[name] + untagged)
             entries[name] = replace(entry, highest=max(entry.count, possible))
-    # So would kept VMs that a person has started, once they are members again.
+    # Kept VMs that a person has started would look like growth too, once they are members again.
     # If the spec no longer keeps disks, the higher number would let them be deleted without an approval.
     kept = filter(roles.is_tagged_as_kept, observed.warm if fleet.scale_in.deallocates else ())
     started = Counter(vm.pool or "" for vm in kept if vm.instance.power_state in _STARTED)
@@ -409,6 +409,7 @@ def _with_override(
     wanted = override.replicas
     if rules:
         wanted = min(wanted, max(rules.max_replicas, one.count))
-    # A minimum starts no more VMs than it names while a schedule lets fewer than ``minReplicas`` run.
-    least = one.count if override.is_minimum else rules.min_replicas if rules else 0
-    return one.changed_to(max(wanted, least), now)
+    if override.is_minimum:
+        # It is not raised to ``minReplicas``, because a schedule may let fewer VMs run.
+        return one.changed_to(max(wanted, one.count), now)
+    return one.changed_to(max(wanted, rules.min_replicas if rules else 0), now)
