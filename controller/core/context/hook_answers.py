@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.model.hooks import HookPhase, HookResult
+from controller.core.model.reasons import Blocked, Prevented
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.hooks import HookAnswer, HookCall
     from controller.core.model.observed import Memory, Observed
+    from controller.spec.values import Fleet
 
 _MAX_GAP = timedelta(minutes=15)
 """Two answers further apart say nothing about the time between them.
@@ -74,6 +76,21 @@ def is_done(answer: HookAnswer | None) -> bool:
 def is_current(answer: HookAnswer | None, observed_at: datetime) -> bool:
     """Whether an answer was given in the pass with this observation."""
     return answer is not None and answer.observed_at == observed_at
+
+
+def cancel_wait(fleet: Fleet, call: HookCall, answer: HookAnswer | None) -> Blocked | None:
+    """Return that a hook has not put a VM back into service. It has as long for that as a new VM has to become available."""
+    words = describe(call, answer)
+    if answer is None:
+        return Blocked(Prevented.DRAINING, words)
+    if answer.result is HookResult.DONE:
+        return None
+    if answer.result is not HookResult.PENDING:
+        return Blocked(Prevented.DRAIN_STUCK, words)
+    waited = answer.at - (answer.not_done_since or answer.at)
+    if waited >= timedelta(minutes=fleet.update.progress_deadline_minutes):
+        return Blocked(Prevented.DRAIN_STUCK, f"undoing the drain is overdue: {words}")
+    return Blocked(Prevented.DRAINING, words)
 
 
 def describe(call: HookCall, answer: HookAnswer | None) -> str:

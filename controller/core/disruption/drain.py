@@ -214,13 +214,8 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
         # A hook that neither the spec nor the config file has any more cannot be waited for.
         if is_undefined and call.hook not in drain_hooks.of_spec(context):
             continue
-        if answer is None or answer.result is not HookResult.DONE:
-            is_stuck = answer is not None and answer.result is not HookResult.PENDING
-            words = hook_answers.describe(call, answer)
-            return DrainState(
-                Blocked(Prevented.DRAIN_STUCK if is_stuck else Prevented.DRAINING, words),
-                calls=calls,
-            )
+        if waits := hook_answers.cancel_wait(context.fleet, call, answer):
+            return DrainState(waits, calls=calls)
     return _allowing_traffic(context, member)
 
 

@@ -97,10 +97,8 @@ class Outcomes:
         self.carry_out(one, state)
         if state.waits is None:
             self.add(one, replace(record, restoring=False), stage, waits)
-        elif (
-            waits and _is_given_up(one) and state.calls and state.waits.reason is Prevented.DRAINING
-        ):
-            # The hook of a dead VM may be pending for ever, which must not hide what its replacement waits for.
+        elif waits and state.calls and _is_given_up(one):
+            # The hook of a dead VM may never be done, which must not hide what its replacement waits for.
             self.add(one, record, stage, waits)
         else:
             is_off = state.waits.reason is Prevented.SWITCHED_OFF

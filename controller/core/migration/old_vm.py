@@ -96,12 +96,8 @@ class MarkedVm:
         calls = self._calls(HookPhase.CANCEL, "cancel", None)
         for call in calls:
             answer = hook_answers.last_answer(self.memory, call)
-            if answer is None or answer.result is not HookResult.DONE:
-                is_stuck = answer is not None and answer.result is not HookResult.PENDING
-                reason = Prevented.DRAIN_STUCK if is_stuck else Prevented.DRAINING
-                return replace(
-                    self._waits(reason, hook_answers.describe(call, answer)), calls=calls
-                )
+            if waits := hook_answers.cancel_wait(self.state.fleet, call, answer):
+                return Next(waits=replace(waits, instance=self.vm.name), calls=calls)
         pools, refused = self._pools(enabled=True)
         if pools:
             return Next(

@@ -381,6 +381,23 @@ def test_pending_cancel_hides_no_stall() -> None:
     assert web.names("redeploy", "delete") == [vm(1), vm(1)]
 
 
+def test_pending_cancel_has_a_deadline() -> None:
+    """A hook that does not finish putting a restarted VM back stalls the fleet after the progress deadline, until it is done."""
+    web = RunningFleet({"node": HookResult.DONE}, drain={"timeoutMinutes": 10, "hooks": ["node"]})
+    web.missing = 1
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.hooks.scripts["node"] = HookResult.PENDING
+    web.run(15)
+    assert not web.stalled
+    web.run(15)
+    assert web.stalled == "DrainStuck"
+    assert vm(1) not in web.serving
+    web.hooks.scripts["node"] = HookResult.DONE
+    web.converge()
+    assert vm(1) in web.serving
+
+
 def test_degraded_vm_waits_for_its_window() -> None:
     """An expired VM with a failed operation may serve, so it is replaced only in the next window, and needs no person shortly before."""
     closed = {"deny": [{"from": "11:00", "until": "15:00", "timeZone": "UTC"}]}
