@@ -124,8 +124,9 @@ class FaultyProvider(Middleware):
             world.record.calls += 1
             where = (ref.name,) if ref else ()
             world.record.line(world.now, process.name, what, *where, *names, outcome)
-            if ref is not None:
-                world.checker.follow_stored_conditions(process, ref)
+            # A pass may make only requests that name no fleet for a long time.
+            for one in (ref,) if ref else world.refs:
+                world.checker.follow_stored_conditions(process, one)
         await pass_time(world.rng.uniform(0.01, 0.2))
         await process.checkpoint()
         return at, found
