@@ -68,10 +68,13 @@ class FaultyLeases:
         slow = world.occurs(Fault.LEASE_BUSY) and rng.random() < 0.5
         await pass_time(rng.uniform(0.005, _CALL_SECONDS / 2 if slow else 0.05))
         await self.process.checkpoint()
+        # A process has handed its fleets over even if the store refuses: the claim then expires.
+        if verb == "release" and name.startswith("claims/"):
+            world.rates.claims_changed(self.process)
         if world.occurs(Fault.LEASE_BUSY):
             raise Transient("ServerBusy", "the store is busy; nothing was done")
         result = action()
-        if verb in {"acquire", "release"} and name.startswith("claims/"):
+        if verb == "acquire" and name.startswith("claims/"):
             world.rates.claims_changed(self.process)
         world.record.line(world.now, self.process.name, "lease", verb, name)
         await pass_time(rng.uniform(0.005, 0.05))
