@@ -25,6 +25,7 @@ from tests.harness.simulation.moments import (
     domain_of,
     is_being_updated,
     least_cost,
+    limits_of,
     pool_of,
     protected_by,
     recorded_count,
@@ -666,13 +667,17 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
 def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted.
 
-    Each lost VM may have moved: its zone has one less, and another one more.
+    Each lost VM may have moved: its zone has one less, and another one more. If the count falls at the end of an override, so
+    may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md.
     """
     moved = len(it.world.checker.lost_vms(it.fleet, it.now))
+    overrides = it.world.events.overrides.items()
+    was_overridden = any(asked for (name, _), asked in overrides if name == it.fleet.ref.name)
+    unreplaced = limits_of(it.fleet, None).missing if was_overridden else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
-        by_lost_vms = moved * (2 if promise.startswith("maxSkew") else 1)
-        if excess > max(0, was.get(promise, 0)) + by_lost_vms:
+        allowed = 2 * (moved + unreplaced) if promise.startswith("maxSkew") else moved
+        if excess > max(0, was.get(promise, 0)) + allowed:
             zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
 
