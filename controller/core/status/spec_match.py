@@ -229,8 +229,10 @@ def _in_hand(plan: Plan) -> set[str]:
 
     def is_in_hand(work: Disruption) -> bool:
         if work.stage is Stage.RESTING:
-            is_repair = work.reason in REPAIRS
-            return is_repair and work.instance in rolling and work.pool not in stopped
+            is_broken = work.reason in REPAIRS or (
+                work.needs_person and work.instance in plan.not_available
+            )
+            return is_broken and work.instance in rolling and work.pool not in stopped
         is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
         return _is_automatic(work) and not (is_later and work.pool in stopped)
 

@@ -221,3 +221,30 @@ def test_paused_fleet_leaves_the_queue() -> None:
     record = {tags.WAVE: Record(Status.WAITING, queued_at=NOW).text}
     found = ((first, record | {tags.PAUSE: "pause"}), (second, record))
     assert build_overview(Policy(max_rolling=1), found, NOW).limit_obstacle(second, NOW) is None
+
+
+def test_broken_vm_waits_for_its_wave() -> None:
+    """A VM that an operation has broken stalls its fleet only until a rollout is going to replace it, and needs attention meanwhile."""
+    many = ManyFleets(DEV_FIRST, DEV_AND_PROD, replicas=2)
+
+    def stalled() -> str:
+        conditions = many.reports["prod"].status.conditions
+        (found,) = (one for one in conditions if one.type == "Stalled")
+        return found.reason
+
+    many.edit("prod", operations=[{"id": "once", "do": "Restart", "members": ["prod-000001"]}])
+    many.until(
+        lambda: any(work.stage == "InProgress" for work in many.reports["prod"].plan.disruptions)
+    )
+    many.region.make_unhealthy("prod-000001")
+    many.run(30)
+    assert stalled() == "NotServing"
+    many.edit("dev", "prod", template=template(NEW))
+    many.run(30)
+    assert stalled() == "Moving"
+    assert [vm.instance for vm in many.reports["prod"].status.problems if vm.needs_person] == [
+        "prod-000001"
+    ]
+    many.skip(hours=24)
+    many.converge()
+    assert many.images("prod") == [NEW, NEW]
