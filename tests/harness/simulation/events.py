@@ -35,7 +35,7 @@ from providers.simulated.world.scenario import (
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants.counts import AskedCount
-from tests.harness.simulation.moments import domain_of, first_name
+from tests.harness.simulation.moments import domain_of, first_name, is_large_edit
 from tests.harness.simulation.options import Event
 from tests.harness.simulation.spec_text import HEADROOM, LATEST, with_replicas
 
@@ -388,7 +388,9 @@ class Events:
             record = manager.parse(world.checker.tags_of(ref).get(tags.MANAGER))
             is_in_use = record is None or record.is_for(context.fleet.spec_digest)
             known = pool.replicas if is_in_use else None
-            asked.append(AskedCount(count, wanted.is_minimum, world.now, until, known))
+            had = len(world.checker.moment(ref).members)
+            takes = is_in_use and not is_large_edit(had, context.fleet.replicas)
+            asked.append(AskedCount(count, wanted.is_minimum, world.now, until, known, takes))
         return True
 
     def _replace_override(

@@ -280,6 +280,11 @@ def least_cost(fleet: Fleet, moments: Sequence[Moment], vms: Iterable[InstanceRe
     return cost
 
 
+def is_large_edit(had: int, left: int) -> bool:
+    """Whether an edit that leaves this many of the VMs needs an approval."""
+    return had - left > 10 and (had - left) * 100 > 30 * had
+
+
 def limits_of(fleet: Fleet, pool: Pool | None) -> Limits:
     """Return the limits of a pool, or of the whole fleet: a percentage applies to each pool, a number to the fleet."""
     surge, missing = fleet.update.max_surge, fleet.update.max_unavailable

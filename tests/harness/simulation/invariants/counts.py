@@ -37,6 +37,7 @@ class AskedCount:
     """An override with its spare VMs, and the ``replicas`` of the pool when it was set.
 
     That is None if a daemon used another spec then. The override holds for the ``replicas`` that it reads next.
+    ``takes_surplus``: no large edit was unfinished then, so the VMs beyond these ``replicas`` have become those of the override.
     """
 
     count: int
@@ -44,6 +45,7 @@ class AskedCount:
     since: float
     until: float
     replicas: int | None
+    takes_surplus: bool
 
 
 def _applies(period: Block | None, at: float, *, later: float, earlier: int) -> bool:

@@ -22,6 +22,7 @@ from tests.harness.simulation.moments import (
     first_name,
     image_in,
     image_on,
+    is_large_edit,
     least_cost,
     pool_of,
     protected_by,
@@ -245,7 +246,7 @@ def large_edits_are_approved(
         specs = world.specs_of(change.ref)
         since = dropwhile(lambda spec: not list(_last_approved([spec], moments[0])), specs)
         had = min(had, max((sum(map(_left_by_edit, spec.pools)) for spec in since), default=had))
-    if had - left > 10 and (had - left) * 100 > 30 * had:
+    if is_large_edit(had, left):
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
 
@@ -284,19 +285,21 @@ def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool
 
 
 def _added_by_overrides(truth: DisruptionChecker, fleet: Fleet, moment: Moment) -> set[str]:
-    """Return the VMs that an override has added after the edit of ``replicas``. Its end removes them, not the edit."""
+    """Return the VMs that an override has added or kept after the edit of ``replicas``. Its end removes them, not the edit."""
     added: set[str] = set()
     for pool in (one for one in fleet.pools if not one.autoscale):
         for asked in truth.world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ()):
-            created = sorted(
-                name
-                for name, vm in moment.members.items()
-                if pool_of(fleet, vm) is pool and tags.REPLACES not in vm.tags
-                if asked.replicas in {None, pool.replicas}
-                and asked.since <= vm.created_at <= asked.until
-            )
+            own = [vm for _, vm in sorted(moment.members.items()) if pool_of(fleet, vm) is pool]
+            earlier = [vm.name for vm in own if vm.created_at < asked.since]
+            created = [
+                vm.name
+                for vm in own
+                if tags.REPLACES not in vm.tags and asked.since <= vm.created_at <= asked.until
+            ]
+            taken = earlier[pool.replicas :] if asked.takes_surplus else []
             # An edit that ends the override may add more VMs in its time.
-            added.update(created[: max(0, asked.count - pool.replicas)])
+            if asked.replicas in {None, pool.replicas}:
+                added.update([*taken, *created][: max(0, asked.count - pool.replicas)])
     return added
 
 
