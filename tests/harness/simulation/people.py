@@ -137,7 +137,9 @@ class People:
             if needs_template:
                 world.events.correct_template(ref)
             may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
-            may_need_room |= obstacle == "DomainCap" and self._keeps_count_of_override(ref)
+            may_need_room |= obstacle == "DomainCap" and (
+                self._keeps_count_of_override(ref) or self._moves_to_degraded_vms(ref)
+            )
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
             elif again and obstacle == "DomainCap":
@@ -156,6 +158,12 @@ class People:
         return is_meltdown and any(
             (recorded_count(pool, now) or 0) > pool.replicas for pool in fixed
         )
+
+    def _moves_to_degraded_vms(self, ref: ScaleSetRef) -> bool:
+        """Whether a move between pools has filled the caps with new VMs that may serve. The missing one uses ``maxUnavailable``."""
+        members = self._world.checker.moment(ref).members
+        kept = (members.get(name or "") for name in self._waiting(ref, Prevented.AVAILABILITY))
+        return self._is_moving(ref) and any(vm and vm.life.phase is Phase.DEGRADED for vm in kept)
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether no template helps: the cost limit refuses voters, the VMs that an edit moves between pools, or Regular successors."""
