@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.disruption.pace import read_pace
 from controller.core.model import interventions, young_spot
-from controller.core.model.availability import AvailabilitySource, Phase, classify
+from controller.core.model.availability import AvailabilitySource, Phase, classify, is_off
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
 from controller.core.model.serials import number_of
@@ -49,6 +49,13 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
     names = {one.name for one in observed.owned} if memory.tagged else set()
+    # Cancel is not sent while a VM is off, so the time of its hooks begins again.
+    off = {one.name for one in observed.abnormal if is_off(one.instance, now)} if records else ()
+    answers = (
+        one
+        for one in memory.hook_answers
+        if not (one.call.phase is HookPhase.CANCEL and one.call.member in off)
+    )
     return replace(
         proven_surge.remember(memory, observed, now),
         pause=interventions.pause_to_keep(observed),
@@ -61,7 +68,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
             if abs(now - one.at) < RETRY_AFTER_REFUSAL and not _was_made(one, observed)
         ),
         tagged=tuple(one for one in memory.tagged if one[0] in names),
-        hook_answers=tuple(one for one in memory.hook_answers if _is_relevant(one.call, records)),
+        hook_answers=tuple(one for one in answers if _is_relevant(one.call, records)),
     )
 
 

@@ -398,6 +398,23 @@ def test_pending_cancel_has_a_deadline() -> None:
     assert vm(1) in web.serving
 
 
+def test_cancel_deadline_restarts_with_vm() -> None:
+    """A hook that was not called while its VM was off for an hour has the whole progress deadline to put it back."""
+    web = RunningFleet({"node": HookResult.DONE}, drain={"timeoutMinutes": 10, "hooks": ["node"]})
+    web.missing = 1
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.hooks.scripts["node"] = HookResult.PENDING
+    web.run(4)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(60)
+    web.by_hand(vm(1), PowerOperation.START)
+    web.run(15)
+    assert not web.stalled
+    web.run(15)
+    assert web.stalled == "DrainStuck"
+
+
 def test_degraded_vm_waits_for_its_window() -> None:
     """An expired VM with a failed operation may serve, so it is replaced only in the next window, and needs no person shortly before."""
     closed = {"deny": [{"from": "11:00", "until": "15:00", "timeZone": "UTC"}]}
