@@ -106,6 +106,7 @@ class DisruptionChecker(InvariantChecker):
         updated_while_down: The VMs that did not work at the last observation before their change in place.
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
+        scaled_in_early: The VMs that a scale-in has deleted before they served.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
@@ -130,6 +131,7 @@ class DisruptionChecker(InvariantChecker):
         self.images_not_tried: set[tuple[str, str]] = set()
         self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
+        self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}
@@ -461,6 +463,9 @@ class DisruptionChecker(InvariantChecker):
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))
         for name, action in _disrupted_by(change).items():
+            is_scale_in = action is Action.REPLACE and intent.reasons[name] == "ScaleIn"
+            if is_scale_in and any(name not in moment.proven for moment in moments):
+                self.scaled_in_early.add(name)
             one = self._disruption(process, intent.fleet, name, action, intent.reasons[name])
             if one is not None:
                 self._check(one)

@@ -671,9 +671,8 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md.
     """
     moved = len(it.world.checker.lost_vms(it.fleet, it.now))
-    overrides = it.world.events.overrides.items()
-    was_overridden = any(asked for (name, _), asked in overrides if name == it.fleet.ref.name)
-    unreplaced = limits_of(it.fleet, None).missing if was_overridden else 0
+    early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
+    unreplaced = min(early, limits_of(it.fleet, None).missing)
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
         allowed = 2 * (moved + unreplaced) if promise.startswith("maxSkew") else moved
