@@ -274,10 +274,14 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     # ``rollout restart`` begins the trial again, with new VMs.
     trying = members.keys() - it.outdated - world.checker.adopted - _to_restart(it, pool)
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
-    # A VM whose change in place a hold has stopped halfway does not show whether the whole template works.
-    halted = {
-        name for name in trying & (it.now.held | it.protected) if is_being_updated(members[name])
+    # A VM whose change in place a hold or a request has stopped halfway does not show whether the whole template works.
+    records = it.now.disruption_records.items()
+    taken = {
+        *it.now.held,
+        *it.protected,
+        *(name for name, one in records if one.reason is Reason.ASKED),
     }
+    halted = {name for name in trying & taken if is_being_updated(members[name])}
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
         for name in trying - world.checker.without_extensions - it.left_by_people - halted
