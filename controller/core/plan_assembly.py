@@ -149,7 +149,7 @@ def _outages(context: PlanningContext) -> tuple[str, ...]:
         return ()
     return (
         *(f"domain {name}" for name in sorted(outage.failing_domains(context))),
-        *(f"pool {pool.name}" for pool in fleet.pools if outage.affects_old_vms(context, pool)),
+        *(f"pool {pool.name}" for pool in fleet.pools if outage.hides_failures(context, pool)),
         *["fleet"] * repair.is_stopped_by_outage(context),
     )
 

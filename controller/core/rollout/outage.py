@@ -99,6 +99,12 @@ def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
     return False
 
 
+def hides_failures(context: PlanningContext, pool: Pool) -> bool:
+    """Whether it says nothing about a template that new VMs do not serve: old ones are down, or a metric or hook confirms too few."""
+    found = (context.availability[member.name] for member in members.active(context, pool))
+    return affects_old_vms(context, pool) or any(one.is_unheard for one in found)
+
+
 def old_vms_down(context: PlanningContext) -> Sequence[Member]:
     """Return the VMs with a proven template that should serve and certainly do not."""
     return [member for member in _down(context) if member.name not in _unproven(context)]

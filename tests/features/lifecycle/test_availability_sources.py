@@ -272,6 +272,19 @@ def test_broken_metric_fails_no_template() -> None:
     web.converge()
 
 
+def test_returning_metric_fails_no_template() -> None:
+    """A metric that shows a new worker three minutes later than the others after a long outage rolls nothing back."""
+    web = WorkerFleet(update=quick(0))
+    web.problem = "no connection"
+    web.edit(NEW)
+    web.run(45)
+    web.problem, web.jobs[vm(4)] = "", None
+    web.run(3)
+    web.jobs.clear()
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
 def test_unregistered_worker_fails_its_template() -> None:
     """A new worker that the metric never shows ends the rollout, and is kept like the old ones, because it may have a job."""
     web = WorkerFleet(update=quick(0))
