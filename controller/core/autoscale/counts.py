@@ -22,7 +22,7 @@ from controller.core.autoscale.replicas import (
 )
 from controller.core.disruption import disruption_records
 from controller.core.migration import share
-from controller.core.model import roles, tag_values, tags
+from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.pools import assign_pools, assign_with_role
@@ -174,9 +174,9 @@ def _read(fleet: Fleet, observed: Observed, text: str) -> dict[str, PoolCount]:
         if existing[name] <= entry.count:
             possible = min(entry.highest, existing[name] + evicted[name] + untagged)
             entries[name] = replace(entry, highest=max(entry.count, possible))
-    # Kept VMs that a person has started would look like growth too, once they are members again.
+    # Kept VMs that still run, or that a person has started, would look like growth too, once they are members again.
     # If the spec no longer keeps disks, the higher number would let them be deleted without an approval.
-    kept = filter(roles.is_tagged_as_kept, observed.warm if fleet.scale_in.deallocates else ())
+    kept = observed.warm if fleet.scale_in.deallocates else ()
     started = Counter(vm.pool or "" for vm in kept if vm.instance.power_state in _STARTED)
     for name in (pool.name for pool in fleet.pools if pool.autoscale and started[pool.name]):
         highest = max(entries[name].highest, existing[name] + started[name])

@@ -74,12 +74,6 @@ def is_listed(observed: Observed, member: Member) -> bool:
     )
 
 
-def is_tagged_as_kept(member: Member) -> bool:
-    """Whether the tag of a VM says that a scale-in has kept it."""
-    found = _WARM_ROLE.fullmatch(member.instance.tags.get(ROLE, ""))
-    return bool(found and found["kept"])
-
-
 def drained_warm_serials(observed: Observed) -> set[str]:
     """Return the serial numbers of the warm VMs whose drain is undone when they join the fleet."""
     entries = _by_serial(read_list(observed, WARM), WARM_ENTRY)

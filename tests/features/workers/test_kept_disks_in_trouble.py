@@ -112,6 +112,21 @@ def test_low_minimum_at_night() -> None:
     assert (web.serving, web.last.outcomes) == (ALL, ())
 
 
+def test_released_vms_end_no_override() -> None:
+    """VMs whose deallocation has failed, and whose zones are then excluded, are deallocated for the override all the same."""
+    web = ScalingFleet(9, autoscale=autoscale(least=1), scaleIn=KEEP)
+    web.reach(9)
+    web.missing = 9
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.scale(1, minutes=600)
+    web.run(2)
+    (zone,) = {web.vms[member.name].zone for member in web.last.observed.owned}
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": sorted({"1", "2", "3"} - {zone})})
+    web.scenario(failures=())
+    web.run(30)
+    assert (len(web.deallocated), web.decision.cause) == (8, "Override")
+
+
 def test_room_for_records() -> None:
     """A spec must leave tags for the lists of kept VMs and of VMs to clean up."""
     spec = {"autoscale": rules(), "scaleIn": KEEP, "goneHooks": ["runner"]}
