@@ -31,7 +31,7 @@ from controller.core.protection import approvals, creation_stop, large_removal
 from controller.core.protection.approval_tokens import approved_tag
 from controller.core.protection.requested_removal import requested_removal
 from controller.core.requeue.next_observation import seconds_to_next_observation
-from controller.core.rollout import advance, outage, rollout_notes, steps
+from controller.core.rollout import advance, failures, outage, rollout_notes, steps
 from controller.core.status import notes
 from controller.core.status.spec_match import is_released
 from controller.spec.values import Action
@@ -139,6 +139,7 @@ def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -
         rolling=tuple(one.name for one in advance.all_outdated(context)),
         hook_calls=() if plan.is_managed_elsewhere else (*draft.hook_calls, *filter(None, gates)),
         outages=_outages(context),
+        excused_until=failures.excused_until(context),
     )
 
 
@@ -149,7 +150,7 @@ def _outages(context: PlanningContext) -> tuple[str, ...]:
         return ()
     return (
         *(f"domain {name}" for name in sorted(outage.failing_domains(context))),
-        *(f"pool {pool.name}" for pool in fleet.pools if outage.hides_failures(context, pool)),
+        *(f"pool {pool.name}" for pool in fleet.pools if outage.affects_old_vms(context, pool)),
         *["fleet"] * repair.is_stopped_by_outage(context),
     )
 

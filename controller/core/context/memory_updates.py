@@ -119,6 +119,7 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
         memory,
         overshoot_frozen=plan.overshoot_frozen,
         lasting_wait=plan.lasting_wait,
+        excused_until=plan.excused_until or memory.excused_until,
         unconfirmed_since=tuple(
             (name, found.since)
             for name, found in plan.not_available.items()

@@ -81,6 +81,7 @@ def after_clock_change(memory: Memory, epoch: int, now: datetime) -> Memory:
         unconfirmed_since=(),
         health_reports=(),
         outages=(),
+        excused_until=None,
         hook_answers=(),
         images=(),
         orphans_searched_at=None,

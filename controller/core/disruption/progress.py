@@ -227,4 +227,5 @@ def _has_other_cause(context: PlanningContext, member: Member, work: _Work) -> b
     """Whether a VM is not available because of a person, a restart or an outage."""
     is_in_failing_zone = context.topology.domain_of(member) in outage.failing_domains(context)
     is_in_outage = is_in_failing_zone or outage.affects_old_vms(context, work.pool)
-    return is_in_outage or failures.is_excused(context, member)
+    is_awaited = context.now < (failures.awaited_until(context, member) or context.now)
+    return is_in_outage or is_awaited or failures.is_excused(context, member)

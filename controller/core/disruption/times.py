@@ -154,6 +154,9 @@ def _unknown(
         found = context.availability[member.name]
         if not (found.since and found.is_unconfirmed) or member.is_exempt(context.fleet):
             continue
+        # The next process would count this time against the template. The old VMs show it how long the outage has lasted.
+        if member.name in outage.unheard_new_vms(context):
+            continue
         serial = number_of(member)
         # An ordinary start costs no write: the next process knows its deadline, too.
         is_news = context.memory.is_first_pass and not is_ordinary_start(context, member)

@@ -247,6 +247,7 @@ class Memory:
         health_reports: The health of VMs for which the list shows none, and when it was read by name.
         is_first_pass: Whether the latest observation is the first of this process; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
+        excused_until: That of the last plan.
         lasting_wait: That of the last plan.
         hook_answers: The latest answers of hooks.
         cleaned_up: VMs whose ``Gone`` hooks are done, while the scale set still records them.
@@ -293,6 +294,7 @@ class Memory:
     health_reports: tuple[tuple[str, Health, datetime], ...] = ()
     is_first_pass: bool | None = None
     outages: tuple[tuple[str, datetime], ...] = ()
+    excused_until: datetime | None = field(default=None, kw_only=True)
     hook_answers: tuple[HookAnswer, ...] = ()
     failed_requests: tuple[FailedRequest, ...] = ()
     versions: tuple[PoolVersion, ...] | None = field(default=None, repr=False)

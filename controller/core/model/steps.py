@@ -359,6 +359,7 @@ class Plan:
         hook_calls: The hooks to call before the plan is made again.
         records: New values of other tags of the scale set, by name. An empty one removes the tag.
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
+        excused_until: Until when unconfirmed VMs do not fail, because a metric or hook confirmed too few.
         lasting_wait: What all work waits for, if that will not end by itself.
         surplus_has_failed: Whether the missing approval is no longer needed once the failed creations are deleted.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
@@ -414,6 +415,7 @@ class Plan:
     hook_calls: tuple[HookCall, ...] = ()
     records: tuple[tuple[str, str], ...] = ()
     outages: tuple[str, ...] = ()
+    excused_until: datetime | None = field(default=None, kw_only=True)
     unadmitted: tuple[Blocked, ...] = ()
     not_available: Mapping[str, Availability] = field(default_factory=dict, hash=False)
     warming: tuple[str, ...] = ()

@@ -103,7 +103,28 @@ def _fails_at(context: PlanningContext, member: Member, *, is_trial: bool) -> da
     if record is not None and record.reason is Reason.FAILED:
         return context.now
     due = max(started + deadline, context.since(member) + grace)
+    due = max(due, awaited_until(context, member) or due)
     return due if is_trial else max(due, after_outage)
+
+
+def excused_until(context: PlanningContext) -> datetime | None:
+    """Return how long a metric or hook gets to confirm VMs if it is heard again now: as long as it was not, at most the grace period.
+
+    With the whole period after each failed read, a source that fails now and then would keep every template from failing.
+    """
+    before, grace = context.memory.excused_until, grace_period(context.fleet)
+    times = [one.since for one in context.availability.values() if one.is_unheard and one.since]
+    if not times:
+        return before
+    lasted = grace if context.memory.is_first_pass else context.now - max(times)
+    return max(context.now + min(lasted, grace), before or context.now)
+
+
+def awaited_until(context: PlanningContext, member: Member) -> datetime | None:
+    """Return until when a VM may stay unconfirmed after an outage of a metric or hook. That excuses no failure that Azure shows."""
+    return (
+        context.memory.excused_until if context.availability[member.name].is_unconfirmed else None
+    )
 
 
 def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:

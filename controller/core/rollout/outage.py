@@ -99,10 +99,12 @@ def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
     return False
 
 
-def hides_failures(context: PlanningContext, pool: Pool) -> bool:
-    """Whether it says nothing about a template that new VMs do not serve: old ones are down, or a metric or hook confirms too few."""
-    found = (context.availability[member.name] for member in members.active(context, pool))
-    return affects_old_vms(context, pool) or any(one.is_unheard for one in found)
+@once_per_context
+def unheard_new_vms(context: PlanningContext) -> frozenset[str]:
+    """Return the VMs without a proven template about which a metric or hook says nothing, if that is also so for an old VM."""
+    names = frozenset(name for name, found in context.availability.items() if found.is_unheard)
+    new = names and names & _unproven(context)
+    return new if new != names else frozenset()
 
 
 def old_vms_down(context: PlanningContext) -> Sequence[Member]:

@@ -19,6 +19,7 @@ from providers.base import Extension, Failure, Health, PowerOperation, Provision
 from providers.middleware import Middleware
 from providers.operations import RemoveExtension
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import (
     DISRUPTIVE,
     NEW,
@@ -283,6 +284,69 @@ def test_returning_metric_fails_no_template() -> None:
     web.jobs.clear()
     web.converge()
     assert web.images == {NEW: 3}
+
+
+def test_broken_metric_excuses_no_unhealthy_worker() -> None:
+    """User data that makes a worker unhealthy is rolled back, although the metric cannot be read."""
+    web = WorkerFleet(update=quick(0))
+    web.region.add(BadTemplate(contains="mode=fast"))
+    web.edit(template=template(userData={"inline": "mode=fast"}))
+    web.until(lambda: web.sent("userData"))
+    web.problem = "no connection"
+    web.run(30)
+    assert (web.rollout.state, len(web.serving)) == ("RolledBack", 3)
+
+
+def test_flaky_metric_excuses_no_missing_worker() -> None:
+    """A new worker that the metric never shows fails its template, although every ninth read fails."""
+    web = WorkerFleet(update=quick(0, progressDeadlineMinutes=20))
+    web.jobs[vm(4)] = None
+    web.edit(NEW)
+    for _ in range(6):
+        web.problem = "no connection"
+        web.run(1)
+        web.problem = ""
+        web.run(8)
+    assert web.rollout.state == "RolledBack"
+
+
+def test_returning_metric_fails_no_replacements() -> None:
+    """Three new workers that the metric shows three minutes later than the others after a long outage stall nothing."""
+    web = WorkerFleet(
+        replicas=6, update=quick(maxSurge=3, steps=[{"members": 6, "bakeMinutes": 0}])
+    )
+    web.problem = "no connection"
+    web.edit(NEW)
+    web.run(45)
+    web.problem, web.jobs = "", dict.fromkeys(web.names("create"))
+    web.run(3)
+    assert web.stalled is None
+    web.jobs.clear()
+    web.converge(60)
+
+
+@pytest.mark.parametrize("is_daemon", [True, False])
+def test_returning_hook_fails_no_template(is_daemon: bool) -> None:
+    """A new voter that is admitted three minutes later than the others after a long outage rolls nothing back, also in single passes."""
+
+    def passes(count: int) -> None:
+        for _ in range(count):
+            web.memory = web.memory if is_daemon else None
+            web.run(1)
+
+    out: set[str] = set()
+    hooks = {"etcd": lambda call: HookResult.FAILED if call.member in out else HookResult.DONE}
+    web = RunningFleet(hooks, quorum={"admit": "etcd"}, update=quick(0))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    out.update(web.vms)
+    passes(30)
+    assert attention(web)
+    out.intersection_update({vm(4)})
+    passes(3)
+    out.clear()
+    passes(3)
+    assert ("RolledBack" in web.states, vm(4) in web.vms) == (False, True)
 
 
 def test_unregistered_worker_fails_its_template() -> None:
