@@ -676,7 +676,7 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     """
     moved = len(it.world.checker.lost_vms(it.fleet, it.now))
     early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
-    unreplaced = min(early, limits_of(it.fleet, None).missing)
+    unreplaced = min(early, limits_of(it.fleet, None).missing) if it.world.events.overrides else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
         allowed = 2 * (moved + unreplaced) if promise.startswith("maxSkew") else moved
