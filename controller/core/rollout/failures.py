@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.availability import (
     Answer,
+    AvailabilitySource,
     Phase,
     classify,
     depends_on_unknown_power,
@@ -113,7 +114,8 @@ def excused_until(context: PlanningContext) -> datetime | None:
     With the whole period after each failed read, a source that fails now and then would keep every template from failing.
     """
     before, grace = context.memory.excused_until, grace_period(context.fleet)
-    times = [one.since for one in context.availability.values() if one.is_unheard and one.since]
+    # A voter in its quiet time has no ``since``: the hook has just answered.
+    times = [one.since or context.now for one in context.availability.values() if one.is_unheard]
     if not times:
         return before
     lasted = grace if context.memory.is_first_pass else context.now - max(times)
@@ -121,10 +123,10 @@ def excused_until(context: PlanningContext) -> datetime | None:
 
 
 def awaited_until(context: PlanningContext, member: Member) -> datetime | None:
-    """Return until when a VM may stay unconfirmed after an outage of a metric or hook. That excuses no failure that Azure shows."""
-    return (
-        context.memory.excused_until if context.availability[member.name].is_unconfirmed else None
-    )
+    """Return until when a VM may stay unconfirmed after an outage of a metric or hook. That excuses no doubt of another source."""
+    sources = {AvailabilitySource.ADMIT_HOOK, AvailabilitySource.IDLE_METRIC}
+    is_awaited = context.availability[member.name].source in sources
+    return context.memory.excused_until if is_awaited else None
 
 
 def is_replaceable(context: PlanningContext, progress: Progress, member: Member) -> bool:

@@ -101,10 +101,11 @@ def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
 
 @once_per_context
 def unheard_new_vms(context: PlanningContext) -> frozenset[str]:
-    """Return the VMs without a proven template about which a metric or hook says nothing, if that is also so for an old VM."""
+    """Return the VMs without a proven template about which a metric or hook says nothing, if its answer for old VMs is overdue."""
     names = frozenset(name for name, found in context.availability.items() if found.is_unheard)
     new = names and names & _unproven(context)
-    return new if new != names else frozenset()
+    overdue = [context.availability[name].is_overdue(context.now) for name in names - new]
+    return new if overdue and all(overdue) else frozenset()
 
 
 def old_vms_down(context: PlanningContext) -> Sequence[Member]:

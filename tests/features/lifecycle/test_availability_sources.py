@@ -349,6 +349,33 @@ def test_returning_hook_fails_no_template(is_daemon: bool) -> None:
     assert ("RolledBack" in web.states, vm(4) in web.vms) == (False, True)
 
 
+@pytest.mark.parametrize("is_daemon", [True, False])
+def test_flaky_hook_excuses_no_missing_voter(is_daemon: bool) -> None:
+    """New voters that are never admitted fail their template, although the hook fails in every ninth minute, also in single passes."""
+    out = {vm(4), vm(5)}
+    hooks = {"etcd": lambda call: HookResult.FAILED if call.member in out else HookResult.DONE}
+    web = RunningFleet(hooks, quorum={"admit": "etcd"}, update=quick(0, progressDeadlineMinutes=20))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    for minute in range(80):
+        (out.difference_update if minute % 9 else out.update)({vm(1), vm(2), vm(3)})
+        web.memory = web.memory if is_daemon else None
+        web.run(1)
+    assert web.rollout.state == "RolledBack"
+
+
+def test_broken_metric_excuses_no_silent_worker() -> None:
+    """A new worker that never reports its health fails its template, although the metric cannot be read."""
+    web = WorkerFleet(connect=lambda region: Reports(SimulatedProvider(region)), update=quick(0))
+    web.provider.inner.always = silent(vm(4))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.problem = "no connection"
+    for _ in range(25):
+        web.run(2)
+    assert web.rollout.state == "RolledBack"
+
+
 def test_unregistered_worker_fails_its_template() -> None:
     """A new worker that the metric never shows ends the rollout, and is kept like the old ones, because it may have a job."""
     web = WorkerFleet(update=quick(0))
