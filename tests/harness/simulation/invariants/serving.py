@@ -85,10 +85,11 @@ def side_effects_approved(truth: GroundTruth, change: Change) -> None:
     requested = own - Counter(change.wanted)
     left = {vm.name: _places(vm) for vm in truth.active_members(change.ref)}
     # If the adopted VMs fit beside one VM for each place, the surplus is that of successors, whichever VM goes.
-    single = (name for name, places in left.items() if left.keys().isdisjoint(places - {name}))
-    with_adopted &= (
-        Counter(truth.pools.get(name.lower(), "") for name in single) - Counter(change.wanted)
-    ).keys()
+    pools = {name: truth.pools.get(name.lower(), "") for name in left}
+    single = Counter(
+        pool for name, pool in pools.items() if pool not in map(pools.get, left[name] - {name})
+    )
+    with_adopted &= (single - Counter(change.wanted)).keys()
     for name, reason in intent.reasons.items():
         places = left.pop(name, set())
         is_shared = any(places & others for others in left.values())
