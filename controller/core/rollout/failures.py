@@ -109,8 +109,9 @@ def _fails_at(context: PlanningContext, member: Member, *, is_trial: bool) -> da
 
 
 def excused_until(context: PlanningContext) -> datetime | None:
-    """Return how long a metric or hook gets to confirm VMs if it is heard again now: as long as it was not, at most the grace period.
+    """Return until when a metric or hook that has an outage may take to confirm VMs again.
 
+    It gets as long as the outage has lasted, at most the grace period. A new process does not know how long that was.
     With the whole period after each failed read, a source that fails now and then would keep every template from failing.
     """
     before, grace = context.memory.excused_until, grace_period(context.fleet)

@@ -381,13 +381,19 @@ def test_pending_cancel_hides_no_stall() -> None:
     assert web.names("redeploy", "delete") == [vm(1), vm(1)]
 
 
-def test_pending_cancel_has_a_deadline() -> None:
-    """A hook that does not finish putting a restarted VM back stalls the fleet after the progress deadline, until it is done."""
+def _with_pending_cancel() -> RunningFleet:
+    """Return a fleet whose first VM has just been restarted, and whose hook answers pending from now on."""
     web = RunningFleet({"node": HookResult.DONE}, drain={"timeoutMinutes": 10, "hooks": ["node"]})
     web.missing = 1
     web.ask(vm(1), action=Action.RESTART)
     web.until(lambda: web.sent("restart"))
     web.hooks.scripts["node"] = HookResult.PENDING
+    return web
+
+
+def test_pending_cancel_has_a_deadline() -> None:
+    """A hook that does not finish putting a restarted VM back stalls the fleet after the progress deadline, until it is done."""
+    web = _with_pending_cancel()
     web.run(15)
     assert not web.stalled
     web.run(15)
@@ -400,11 +406,7 @@ def test_pending_cancel_has_a_deadline() -> None:
 
 def test_cancel_deadline_restarts_with_vm() -> None:
     """A hook that was not called while its VM was off for an hour has the whole progress deadline to put it back."""
-    web = RunningFleet({"node": HookResult.DONE}, drain={"timeoutMinutes": 10, "hooks": ["node"]})
-    web.missing = 1
-    web.ask(vm(1), action=Action.RESTART)
-    web.until(lambda: web.sent("restart"))
-    web.hooks.scripts["node"] = HookResult.PENDING
+    web = _with_pending_cancel()
     web.run(4)
     web.by_hand(vm(1), PowerOperation.DEALLOCATE)
     web.run(60)
