@@ -66,7 +66,8 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     if context.health[member.name] is not Answer.YES and _surplus(
         context, context.pools[member.name]
     ):
-        return None  # No scale-in will come first: the floor keeps the VMs that work while this one may not.
+        # No scale-in will come first: the floor keeps the VMs that work while this one may not.
+        return _weakened_by_helper(context, member)
     return context.cached(
         (obstacle, pool, origin),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
@@ -177,6 +178,17 @@ def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | No
         return None
     words = f"the additional VM {helpers[0].name} must be gone first: in its place, it would weaken {broken[0]}"
     return Blocked(Prevented.BUDGET, words)
+
+
+def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a VM's own helper is in a wrong place. A mark would make that its successor, which would end the mark."""
+    own = (vm for vm in _helpers(context) if vm.instance.tags[tags.REPLACES] == member.name)
+    if (helper := next(own, None)) is None:
+        return None
+    (pool, origin), target = _place(context, member), context.topology.domain_of(helper)
+    promise = _promises(context).broken_by_move(_lasting(context), pool, origin, target)
+    words = f"it may work, and {helper.name} would weaken {promise} in its place"
+    return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 
 def _without_place(context: PlanningContext, member: Member) -> Blocked | None:

@@ -36,6 +36,7 @@ _PASSING = SELF_ENDING | {
     Prevented.PROMISE,
     Prevented.MAX_DELETE,
     Prevented.NOT_ADMITTED,
+    Prevented.IN_PROGRESS,
 }
 """Obstacles that may end without a person, at an unknown time. ``lasting_waits`` finds those that do not."""
 

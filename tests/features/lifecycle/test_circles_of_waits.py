@@ -404,6 +404,18 @@ def test_pending_cancel_has_a_deadline() -> None:
     assert vm(1) in web.serving
 
 
+def test_scale_in_names_the_failing_cancel() -> None:
+    """If a scale-in waits for a VM that a failing hook does not put back, the hook is the reason for the stall."""
+    drain = {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = RunningFleet({"node": HookResult.FAILED}, replicas=4, drain=drain)
+    web.missing = 3
+    for replicas in (1, 4, 1):
+        web.edit(replicas=replicas)
+        web.run(4)
+    assert [blocked.reason for blocked in web.plan.blocked] == ["InProgress"]
+    assert web.stalled == "DrainStuck"
+
+
 def test_cancel_deadline_restarts_with_vm() -> None:
     """A hook that was not called while its VM was off for an hour has the whole progress deadline to put it back."""
     web = _with_pending_cancel()

@@ -9,6 +9,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.model import tags
+from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import Health
 from providers.simulated.world.scenario import (
@@ -500,6 +501,30 @@ def test_silent_voter_keeps_its_zone(is_full: bool) -> None:
     web.converge()
     assert min(request.serving for request in web.sent("delete")) == 3
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_silent_voter_with_misplaced_successor() -> None:
+    """A VM has a successor in another zone when it becomes a voter and falls silent. The fleet rests as stalled until it reports."""
+    placement, drain = {**THREE_ZONES, "maxSkew": 2}, {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = Web(
+        {"node": HookResult.PENDING}, replicas=3, placement=placement, update=quick(0), drain=drain
+    )
+    web.missing = 1
+    web.skip(2000)
+    web.fill(str(web.vms[vm(1)].zone))
+    web.ask(vm(1))
+    web.until(lambda: vm(1) in web.disruption_records and web.disruption_records[vm(1)].drained_at)
+    web.edit(quorum={})
+    web.hooks.scripts["node"] = HookResult.DONE
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.until(lambda: web.stalled, 60)
+    for _ in range(2):
+        web.one_pass()
+        assert (web.plan.leaving, web.plan.steps) == (None, ())
+    web.fill()
+    set_health(web, vm(1), Health.HEALTHY)
+    web.converge(200)
+    assert (vm(1) in web.vms, web.zones) == (False, {"1": 1, "2": 1, "3": 1})
 
 
 @pytest.mark.parametrize("surplus", [(), (vm(5), vm(6))], ids=["exact", "held-surplus"])

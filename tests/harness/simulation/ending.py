@@ -286,10 +286,10 @@ class Ending:
         return record.writes_without_renewals - record.sometimes["sent sweep"]
 
     def _may_begin_work(self, ref: ScaleSetRef) -> bool:
-        """Whether rebalancing waits for a refused size or a creation that may still arrive, or a VM for the end of its quarantine.
+        """Whether rebalancing or a short warm pool waits for a refused size or a creation that may still arrive.
 
-        A maintenance that Azure still offers after one attempt is tried again a day later. The autoscaler may have lowered a
-        count just before its daemon was stopped.
+        Or a VM waits for the end of its quarantine. A maintenance that Azure still offers after one attempt is tried again a
+        day later. The autoscaler may have lowered a count just before its daemon was stopped.
         """
         at_rest = self._counts_at_rest.get(ref.name, {})
         if any(most < at_rest.get(pool.name, 0) for pool, _, most in self.situation(ref).ranges):
@@ -306,7 +306,12 @@ class Ending:
         ]
         shown = self._world.region.observe(ref, tried).instances if tried else ()
         is_offered = any(vm.maintenance_until for vm in shown)
-        return is_quarantined or is_offered or bool(waits and fleet and fleet.rebalance)
+        pools = fleet.pools if fleet else ()
+        lacks_warm = len(now.roles) < sum(
+            one.autoscale.warm_members for one in pools if one.autoscale
+        )
+        is_wanted = lacks_warm or bool(fleet and fleet.rebalance)
+        return is_quarantined or is_offered or (waits and is_wanted)
 
 
 def _begun(reports: tuple[PassReport, ...]) -> list[object]:

@@ -11,6 +11,7 @@ from controller.core.disruption.operations_record import parse_operations
 from controller.core.model import tags
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
+from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
@@ -458,6 +459,10 @@ def claims_stall(report: PassReport, *, follows_load: bool) -> bool:
     # Nothing tells a fleet that Azure has room again. It tries when it has forgotten the refusal.
     lacks_place = memory.half_open and stalled.reason in _WITHOUT_PLACE
     has_failed = memory.unavailable or is_trying or lacks_place or memory.failed_requests
+    has_failed = has_failed or (
+        stalled.reason == Prevented.DRAIN_STUCK
+        and any(answer.result is HookResult.FAILED for answer in memory.hook_answers)
+    )
     awaits_retry = has_failed or _has_failed_read(report) or stalled.reason == Prevented.NO_PROGRESS
     # Nobody knows when a job ends that has outlasted its drain: docs/concepts/workers.md.
     awaits_job = "the drain is overdue: it is busy" in stalled.message
