@@ -233,7 +233,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         for one in counted
         if not has_surplus_slot(context.fleet, one.instance)
     )
-    present = Counter(fleet.counted[name] for name in names)
+    present = Counter(_parts(context, fleet, names))
     warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
     recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
@@ -260,6 +260,20 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
     return found
+
+
+def _parts(context: PlanningContext, fleet: _Fleet, names: Sequence[str]) -> Iterable[PoolVm]:
+    """Return the part of the limits that each VM takes. One that stands in for a more expensive VM frees nothing: that may stay."""
+    parts = {name: fleet.counted[name] for name in names}
+    for name, original in _doubles(context).items():
+        if name in parts and original not in parts:
+            parts[name] = max(parts[name], fleet.counted[original], key=fleet.terms.by_price)
+    return parts.values()
+
+
+@once_per_context
+def _doubles(context: PlanningContext) -> Mapping[str, str]:
+    return find_doubles(context, context.by_phase.active)
 
 
 def places_of(pool: Pool) -> int:

@@ -43,6 +43,18 @@ def test_regular_helper_leaves_a_spot_vacancy() -> None:
     assert sorted(one.priority for one in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
+def test_cheaper_helper_frees_no_budget() -> None:
+    """While a Spot VM stands in for a Regular one that is restarted, the fleet grows only by what fits once that one is back."""
+    web = PricedFleet(2.25, replicas=2, update=quick(maxSurge=1))
+    web.missing = 1
+    web.edit(spot={"regularPercentageAboveBase": 67}, operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: vm(3) in web.vms)
+    assert web.vms[vm(3)].priority == "Spot"
+    web.edit(replicas=3)
+    web.run(30)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular", "Regular", "Spot"]
+
+
 def restarting_regular_vm(most: float) -> PricedFleet:
     """Two Regular and two Spot VMs that cost 2.5, and the Regular helper of a restart."""
     web = PricedFleet(most, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=1))
