@@ -10,7 +10,7 @@ from controller.core.gate.kept_promises import being_replaced
 from controller.core.lifecycle import failed_instances
 from controller.core.model import serials
 from controller.core.model.reasons import Reason
-from controller.core.model.serials import member_name, serial_of
+from controller.core.model.serials import member_name
 from controller.core.model.steps import Create, Reservation
 from controller.core.model.tags import REPLACES
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
@@ -204,18 +204,7 @@ def reserve(context: PlanningContext, creates: Sequence[Create]) -> Reservation:
         reserve_to=reserve_to,
         retried=is_retried,
         late=context.open_serials.all_listed and late_retries,
-        unrecorded=not is_retried and _is_unrecorded(context, retries),
-    )
-
-
-def _is_unrecorded(context: PlanningContext, retries: Sequence[Create]) -> bool:
-    """Whether the next process could not tell from the tags that open numbers are requested now."""
-    observed, now = context.observed, context.now
-    recorded = serials.last_requested(observed, now)
-    is_old = serials.late_requests_until(observed, now) is None
-    # Without names in ``evenkeel-requested``, all open numbers were requested.
-    return any(
-        is_old or (bool(recorded) and serial_of(one.instance) not in recorded) for one in retries
+        unrecorded=bool(retries) and not is_retried,
     )
 
 

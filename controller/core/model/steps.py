@@ -296,8 +296,8 @@ class Reservation:
         reserve_to: The new next number.
         retried: Whether a creation is repeated while an earlier request for the same name may arrive.
         late: Whether numbers are open only because such a request may arrive.
-        unrecorded: Whether open numbers are requested that ``evenkeel-requested`` does not name as the latest ones.
-            After a crash, the next process would try other numbers first.
+        unrecorded: Whether other open numbers are requested. ``evenkeel-requested`` gets them, so that the next process tries
+            them first. That write fails if another controller has closed them since the observation.
     """
 
     floor: int

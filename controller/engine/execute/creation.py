@@ -89,14 +89,11 @@ async def _to_send(
 def _with_number(
     work: ExecutionContext, progress: Progress, steps: tuple[Create, ...]
 ) -> tuple[tuple[Create, ...], Progress]:
-    """Keep the creations whose serial number is reserved, or recorded as a retry."""
+    """Keep the creations only if the scale set has recorded their serial numbers."""
     if progress.reserved or not work.plan.reservation.needed:
         return steps, progress
-    go = tuple(step for step in steps if step.retry and not work.plan.reservation.retried)
-    unsent = [
-        not_sent(Verb.CREATE, step.instance, _NOT_RESERVED) for step in steps if step not in go
-    ]
-    return go, progress.with_outcomes(*unsent)
+    unsent = (not_sent(Verb.CREATE, step.instance, _NOT_RESERVED) for step in steps)
+    return (), progress.with_outcomes(*unsent)
 
 
 def _with_room(

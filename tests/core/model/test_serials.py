@@ -462,13 +462,10 @@ def test_unanswered_serial_comes_first() -> None:
     assert [step.instance for step in plan(a_fleet(3), seen, memory, NOW).creates] == ["web-000002"]
 
 
-def test_old_open_numbers_are_recorded_again() -> None:
-    """Before a process requests numbers that were reserved long ago, the tag is written, so that a successor tries them first."""
+def test_open_numbers_are_recorded_again() -> None:
+    """Before a process requests open numbers that no request can reach late, it records them without keeping them open longer."""
     seen = observed_with(1, 3, floor=1, following=5)
     memory = Memory(answered_creates=("web-000002", "web-000004"))
-    old = replace(seen, reserved_at=NOW - timedelta(hours=1))
-    made = plan(a_fleet(3), old, memory, NOW)
+    made = plan(a_fleet(3), replace(seen, reserved_at=NOW - timedelta(minutes=1)), memory, NOW)
     assert [one.instance for one in made.creates] == ["web-000002"]
     assert (made.reservation.retried, made.reservation.needed) == (False, True)
-    recent = replace(seen, reserved_at=NOW - timedelta(minutes=1))
-    assert not plan(a_fleet(3), recent, memory, NOW).reservation.needed

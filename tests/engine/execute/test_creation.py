@@ -96,7 +96,7 @@ def test_refused_creation_is_retried_at_once() -> None:
     provider = converged_provider(web(2), fail(Call.CREATE, CallFailure.TRANSIENT))
     first = one_pass(web(3), provider)
     again = run(run_pass(web(3), provider, provider.region.clock, memory=first.memory))
-    assert summarize(again.outcomes) == ["create web-000003 +"]
+    assert summarize(again.outcomes) == ["reserve +", "create web-000003 +"]
     run(all_passes(web(3), provider))
     assert set_tags(provider)[tags.SERIALS] == "4/4"
 

@@ -324,6 +324,39 @@ def test_scale_in_can_delete_twice() -> None:
     ), web.transcript()
 
 
+@dataclass(eq=False)
+class SlowReader(Middleware):
+    """Lets something happen after a process has listed the VMs, and before it reads anything else."""
+
+    meanwhile: Callable[[], Awaitable[object]]
+
+    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        found = await call_next()
+        if call is Call.LIST:
+            await self.meanwhile()
+        return found
+
+
+def test_slow_pass_reuses_no_name() -> None:
+    """A process does not create its new VM again, if the other has deleted that while it was still reading."""
+    web = RunningFleet(replicas=1)
+    web.scenario(list_lag=60)
+    first, second = two(web, 0, are_daemons=True)
+    web.edit(replicas=2)
+    asyncio.run(first.one_pass())
+
+    async def replace_it() -> None:
+        for _ in range(20):
+            web.region.clock.advance(30)
+            await second.one_pass()
+            if web.kinds(vm(2)) == ["create", "install"] and not web.disruption_records:
+                web.write_tags(web.tags | {tags.LEAVING: "2A"})
+
+    first.provider = SlowReader(first.provider, replace_it)
+    asyncio.run(first.one_pass())
+    assert web.kinds(vm(2)) == ["create", "install", "delete"]
+
+
 def test_extension_can_be_requested_twice() -> None:
     """Both can request the same extension for a new VM, which then serves as usual."""
     web = RunningFleet(replicas=1)
