@@ -45,7 +45,9 @@ class Notices:
         spot = [now.vms[name] for name in sorted(now.proven) if now.vms[name].eviction_policy]
         for vm in rng.sample(spot, min(len(spot), rng.choice([1, 1, 2, 3]))):
             if kind is NoticeType.EARLY:
-                world.region.world.store(replace(vm, created_at=-_OLD_ENOUGH_SECONDS))
+                world.region.world.store(
+                    replace(vm, created_at=min(vm.created_at, -_OLD_ENOUGH_SECONDS))
+                )
             self.sent.add((vm.name, kind))
             seconds = rng.choice([30, 150, 400])
             for delay in range(0, seconds, _REPEAT_SECONDS):
