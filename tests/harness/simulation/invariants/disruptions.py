@@ -7,6 +7,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import NoticeType
@@ -129,12 +130,22 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         record.action is Action.DRAIN for record in one.disruption_records
     )
     for pool in (one.pool, None):
-        serving = one.others(pool, lambda at: at.serving)
+        serving = one.others(pool, partial(_counted_as_serving, truth, one.pool))
         least = _floor(truth, one, pool)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
     if one.fleet.quorum and one.reason in REPLACED and _lack_majority(one, serving):
         yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
+
+
+def _counted_as_serving(truth: DisruptionChecker, pool: Pool, at: Moment) -> frozenset[str]:
+    """A spec that has lost its probe waits for no health report: docs/concepts/overview.md, "Availability"."""
+    if has_health_extension(pool.template):
+        return at.serving
+    running = (vm for vm in at.vms.values() if vm.life.phase is Phase.RUNNING)
+    return (
+        at.serving | {vm.name for vm in running if truth.world.lasting.is_silent(vm)} - at.drained
+    )
 
 
 def _lack_majority(one: Disruption, voters: set[str]) -> bool:
