@@ -17,6 +17,7 @@ from controller.core.disruption.disruption_records import (
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.reads import has_lost_tags
 from controller.core.disruption.replacement import outlives_deletion
+from controller.core.disruption.work import is_under_way
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
@@ -162,7 +163,9 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
-        if record.waits and record.drained_at and one.effect < Effect.FORBIDS:
+        # Only work that is under way gets the next place. Any other drain would lower the floor of the work before it.
+        is_next = record.waits and record.drained_at and is_under_way(context, one.member, record)
+        if is_next and one.effect < Effect.FORBIDS:
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)

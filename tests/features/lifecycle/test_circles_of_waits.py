@@ -404,6 +404,19 @@ def test_pending_cancel_has_a_deadline() -> None:
     assert vm(1) in web.serving
 
 
+def test_request_inherits_a_recorded_drain() -> None:
+    """A person replaces a VM whose drain a scale-in has only recorded. It serves again while the other VM is replaced first."""
+    drain = {"timeoutMinutes": 1, "hooks": ["node"]}
+    web = RunningFleet({"node": HookResult.DONE}, replicas=2, drain=drain)
+    web.ask(vm(1))
+    web.edit(replicas=1)
+    web.one_pass()
+    assert web.disruption_records[vm(2)].is_provisional
+    web.ask(vm(2))
+    web.converge()
+    assert list(web.vms) == [vm(3)]
+
+
 def test_scale_in_names_the_failing_cancel() -> None:
     """If a scale-in waits for a VM that a failing hook does not put back, the hook is the reason for the stall."""
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}
