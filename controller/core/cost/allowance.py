@@ -32,6 +32,7 @@ class Allowance:
         vacant: Vacancies that only their own pool may fill.
         released: Vacancies of pools that have become smaller, which any pool may fill.
         paid: How many more paid VMs there are, by size in lower case.
+        cheaper: VMs that count in ``kept`` as the more expensive ones that they stand in for.
     """
 
     terms: Terms
@@ -39,6 +40,7 @@ class Allowance:
     vacant: Counter[PoolVm]
     released: Counter[PoolVm]
     paid: Counter[str]
+    cheaper: Counter[PoolVm]
 
     @property
     def allowed(self) -> Counter[PoolVm]:
@@ -64,6 +66,10 @@ class Allowance:
     def vacancies(self, pool: Pool) -> Counter[Priority]:
         """Count the vacancies of a pool."""
         return Counter(one.vm.priority for one in self.vacant.elements() if one.pool == pool.name)
+
+    def stand_ins(self, pool: Pool) -> Counter[Priority]:
+        """Count the VMs of a pool that have the part of a more expensive one."""
+        return Counter(one.vm.priority for one in self.cheaper.elements() if one.pool == pool.name)
 
     def refusal(self, pool: Pool, size: str, priority: Priority) -> Blocked | None:
         """Return why a pool gets no VM of this size; None if it does."""

@@ -117,11 +117,16 @@ def allowance_after(context: PlanningContext, draft: PlanDraft) -> Allowance:
     counted = [vm for vm in _counted(context, draft) if vm.owned]
     doubles = find_doubles(context, [vm for vm in counted if vm not in draft.started])
     found = allowance(context, _with_own_place(context, counted, doubles))
+    fleet = _fleet(context)
+    staying = {vm.name for vm in context.by_phase.active} - {vm.name for vm in draft.deleted}
     for step in draft.steps:
         # A VM that a scale-in moves has the place of one that is about to be deleted.
         if isinstance(step, Create) and step.reason is not Reason.SCALE_IN:
             pool = versions.pool_for(context.fleet, context.observed, step)
-            found = found.with_vm(new_vm(pool, step.size, step.priority))
+            part = new_vm(pool, step.size, step.priority)
+            if (original := step.substitute_for or step.replaces) in staying:
+                part = max(part, fleet.counted[original], key=fleet.terms.by_price)
+            found = found.with_vm(part)
     return found
 
 
@@ -256,7 +261,9 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     released = _first(terms, recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
     used = Counter(one.size for one in vms if one.priority is Priority.REGULAR)
-    found = Allowance(terms, kept + warm, vacant, released, Counter(terms.facts.paid) - used)
+    cheaper = Counter(fleet.counted[name] for name in names) - present
+    paid = Counter(terms.facts.paid) - used
+    found = Allowance(terms, kept + warm, vacant, released, paid, cheaper)
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
     return found

@@ -36,6 +36,10 @@ class Costs(Protocol):
         """Count the VMs of a pool that were allowed before, and are lost or about to be replaced."""
         ...
 
+    def stand_ins(self, pool: Pool) -> Counter[Priority]:
+        """Count the VMs of a pool that have the part of a more expensive one."""
+        ...
+
     def refusal(self, pool: Pool, size: str, priority: Priority) -> Blocked | None:
         """Return why a pool gets no VM of this size; None if it does."""
         ...

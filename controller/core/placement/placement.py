@@ -160,9 +160,11 @@ def _unused_vacancies(
     if budget.costs is None or request.pool.spot is None:
         return Counter()
     domains = request.topology.eligible
+    unused = budget.costs.vacancies(request.pool) - Counter(wanted)
+    # The mix counts a VM that stands in for another with its own priority, and the limits with that of the other.
     return Counter(
         one
-        for one in (budget.costs.vacancies(request.pool) - Counter(wanted)).elements()
+        for one in (unused + budget.costs.stand_ins(request.pool)).elements()
         if any(_is_available(request, name, one) for name in domains)
     )
 

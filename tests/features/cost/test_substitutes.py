@@ -55,6 +55,35 @@ def test_cheaper_helper_frees_no_budget() -> None:
     assert sorted(one.priority for one in web.vms.values()) == ["Regular", "Regular", "Spot"]
 
 
+@pytest.mark.parametrize("action", ["restart", "delete"])
+def test_cheaper_stand_in_blocks_no_work(action: str) -> None:
+    """A Regular VM with a Spot VM beside it is still restarted or replaced if the fleet grows to its limit meanwhile."""
+    web = PricedFleet(2.25, replicas=2, update=quick(maxSurge=1))
+    web.missing = 1
+    web.edit(spot={"regularPercentageAboveBase": 67})
+    if action == "restart":
+        web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    else:
+        web.ask(vm(1))
+    web.until(lambda: vm(3) in web.vms)
+    web.edit(replicas=3)
+    web.converge(30)
+    assert action in web.kinds(vm(1))
+    assert sum(one.priority == "Regular" for one in web.vms.values()) <= 2
+
+
+def test_cheaper_helper_keeps_the_record() -> None:
+    """A Regular VM that is lost just after another has got a Spot helper is replaced even above the limit."""
+    web = PricedFleet(1.5, replicas=2, update=quick(maxSurge=1))
+    web.missing = 1
+    web.edit(spot={"regularPercentageAboveBase": 67}, operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: vm(3) in web.vms)
+    web.edit(spot=None)
+    web.lose(vm(2))
+    web.converge(40)
+    assert [one.priority for one in web.vms.values()] == ["Regular"] * 2
+
+
 def restarting_regular_vm(most: float) -> PricedFleet:
     """Two Regular and two Spot VMs that cost 2.5, and the Regular helper of a restart."""
     web = PricedFleet(most, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=1))
