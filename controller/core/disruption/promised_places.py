@@ -182,7 +182,8 @@ def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | No
 
 def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that a VM's own helper is in a wrong place. A mark would make that its successor, which would end the mark."""
-    own = (vm for vm in _helpers(context) if vm.instance.tags[tags.REPLACES] == member.name)
+    helpers = context.members_of(context.pools[member.name], _helpers(context))
+    own = (vm for vm in helpers if vm.instance.tags[tags.REPLACES] == member.name)
     if (helper := next(own, None)) is None:
         return None
     (pool, origin), target = _place(context, member), context.topology.domain_of(helper)

@@ -163,9 +163,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
-        # Only work that is under way gets the next place. Any other drain would lower the floor of the work before it.
-        is_next = record.waits and record.drained_at and is_under_way(context, one.member, record)
-        if is_next and one.effect < Effect.FORBIDS:
+        if record.waits and one.effect < Effect.FORBIDS and _is_next(context, one, record):
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)
@@ -174,6 +172,14 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     else:
         is_kept = record is not None and _needs_other_template(one, obstacle, record)
         outcomes.add(one, record if is_kept else None, Stage.PENDING, obstacle)
+
+
+def _is_next(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
+    """Whether a waiting VM stays drained. Work before it that is not under way yet may need it to serve."""
+    selection = marking.select(context)
+    if selection.new or not (record.drained_at and is_under_way(context, one.member, record)):
+        return False
+    return all(is_under_way(context, work.member, work.record) for work in selection.active)
 
 
 def _needs_other_template(one: Candidate, obstacle: Blocked, record: DisruptionRecord) -> bool:

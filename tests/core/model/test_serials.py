@@ -463,7 +463,7 @@ def test_unanswered_serial_comes_first() -> None:
 
 
 def test_open_numbers_are_recorded_again() -> None:
-    """Before a process requests open numbers that no request can reach late, it records them without keeping them open longer."""
+    """Before a process requests open numbers that no request can reach late, it records them, but not as a retry."""
     seen = observed_with(1, 3, floor=1, following=5)
     memory = Memory(answered_creates=("web-000002", "web-000004"))
     made = plan(a_fleet(3), replace(seen, reserved_at=NOW - timedelta(minutes=1)), memory, NOW)

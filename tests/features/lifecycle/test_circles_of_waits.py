@@ -417,6 +417,22 @@ def test_request_inherits_a_recorded_drain() -> None:
     assert list(web.vms) == [vm(3)]
 
 
+def test_drained_request_behind_a_silent_vm() -> None:
+    """A drained VM whose request waits for the replacement of a silent one serves again, so that both are replaced."""
+    drain = {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = RunningFleet({"node": HookResult.PENDING}, replicas=2, drain=drain)
+    web.missing = 1
+    web.edit(replicas=1)
+    web.run(3)
+    assert web.serving == {vm(1)}
+    web.ask(vm(2), vm(1))
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.run(1)
+    web.hooks.scripts["node"] = HookResult.DONE
+    web.converge(60)
+    assert list(web.vms) == [vm(3)]
+
+
 def test_scale_in_names_the_failing_cancel() -> None:
     """If a scale-in waits for a VM that a failing hook does not put back, the hook is the reason for the stall."""
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}

@@ -130,7 +130,7 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         record.action is Action.DRAIN for record in one.disruption_records
     )
     for pool in (one.pool, None):
-        serving = one.others(pool, partial(_counted_as_serving, truth, one.pool))
+        serving = one.others(pool, partial(_counted_as_serving, truth, one.fleet))
         least = _floor(truth, one, pool)
         if len(serving) < least and not (is_asked and pool is None):
             yield f"{one}: only {sorted(serving)} serve, and the floor is {least}"
@@ -138,14 +138,15 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         yield f"{one}: only {sorted(serving)} of {one.fleet.replicas} voters serve"
 
 
-def _counted_as_serving(truth: DisruptionChecker, pool: Pool, at: Moment) -> frozenset[str]:
-    """A spec that has lost its probe waits for no health report: docs/concepts/overview.md, "Availability"."""
-    if has_health_extension(pool.template):
-        return at.serving
-    running = (vm for vm in at.vms.values() if vm.life.phase is Phase.RUNNING)
-    return (
-        at.serving | {vm.name for vm in running if truth.world.lasting.is_silent(vm)} - at.drained
-    )
+def _counted_as_serving(truth: DisruptionChecker, fleet: Fleet, at: Moment) -> frozenset[str]:
+    """A pool that has lost its probe waits for no health report: docs/concepts/overview.md, "Availability"."""
+    unasked = {
+        vm.name
+        for vm in at.vms.values()
+        if vm.life.phase is Phase.RUNNING and truth.world.lasting.is_silent(vm)
+        if (pool := pool_of(fleet, vm)) and not has_health_extension(pool.template)
+    }
+    return at.serving | (unasked - at.drained)
 
 
 def _lack_majority(one: Disruption, voters: set[str]) -> bool:
