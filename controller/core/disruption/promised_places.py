@@ -147,23 +147,22 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
 def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return that only the successor of another VM makes this one spare, and would weaken a promise in its place.
 
-    Its own successor may find no capacity, and then the other VM stays.
+    Its own successor may find no capacity or fail. Then another VM stays, and it is unknown which.
     """
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    if budget_of(context.fleet, pool).missing or _surplus(context, pool):
+    if _surplus(context, pool):
         return None
     others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)
-    broken = [
+    broken = (
         _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
         for domain in context.domains(context.members_of(pool, others))
-    ]
-    if not (broken and all(broken)):
-        return None
-    words = f"it is kept until it has a successor: another VM in its place would weaken {broken[0]}"
-    return Blocked(Prevented.AVAILABILITY, words)
+    )
+    promise = next(filter(None, broken), None)
+    words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"
+    return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 
 def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | None:
