@@ -12,15 +12,17 @@ from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance, places_of
 from controller.core.cost.terms import new_vm
+from controller.core.gate.kept_promises import being_replaced
 from controller.core.model.reasons import Prevented
 from controller.core.placement import spot_mix
 from controller.core.protection.deletion_blockers import DeletionBlocker, DeletionBlockers
 from controller.core.rollout.members import has_size
 from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import slot_of
+from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -28,7 +30,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.model.reasons import Blocked
     from controller.spec.values import Pool
-    from providers.base import Priority
 
 
 def with_affordable_counts(context: PlanningContext) -> PlanningContext:
@@ -41,7 +42,7 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     members = [vm for vm in present if vm.name not in context.lost]
     doubles = find_doubles(context, members)
     single = [vm for vm in members if vm.name not in doubles]
-    growth = _Growth(context, allowance(context, single))
+    growth = _Growth(context, allowance(context, single), _turning_spot(context, members, doubles))
     # A VM that is there for work on another one gets no place of its own: the planner would want a further one for that work.
     staying = {name for name, other in doubles.items() if other not in context.disruption_records}
     for pool in fleet.pools:
@@ -59,6 +60,15 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
         unaffordable=frozenset(growth.unaffordable),
         blockers=DeletionBlockers({**growth.undecided, **context.blockers.by_name}),
     )
+
+
+def _turning_spot(
+    context: PlanningContext, members: Sequence[Member], doubles: Mapping[str, str]
+) -> Counter[str]:
+    """Count the Regular VMs of each pool that are being replaced and have a Spot successor."""
+    spot = {vm.name for vm in members if vm.instance.priority is Priority.SPOT}
+    originals = {doubles[name] for name in spot & doubles.keys()} - spot
+    return Counter(context.pools[name].name for name in originals & being_replaced(context))
 
 
 def standing_in(context: PlanningContext, members: Sequence[Member]) -> tuple[str, ...]:
@@ -87,6 +97,7 @@ class _Growth:
     Attributes:
         context: Input of the plan.
         allowed: The VMs and vacancies so far.
+        turning_spot: How many Regular VMs the mix counts as their Spot successors, by pool name.
         refusals: Why a pool gets no further VM, by pool name.
         unaffordable: Existing VMs that do not fit, or may not.
         undecided: Existing VMs of which it is unknown whether they fit.
@@ -94,6 +105,7 @@ class _Growth:
 
     context: PlanningContext
     allowed: Allowance
+    turning_spot: Counter[str]
     refusals: dict[str, Blocked] = field(default_factory=dict)
     unaffordable: set[str] = field(default_factory=set)
     undecided: dict[str, DeletionBlocker] = field(default_factory=dict)
@@ -152,6 +164,8 @@ class _Growth:
     def _next_in_mix(self, pool: Pool) -> tuple[str, Priority]:
         """Return the cheapest size and the priority of the VM that the Spot mix of a pool asks for next."""
         present = self.allowed.priorities(pool.name)
+        turning = self.turning_spot[pool.name]
+        present.update({Priority.REGULAR: -turning, Priority.SPOT: turning})
         split = spot_mix.split_by_priority(pool, present, 1)
         priority = max(split, key=split.__getitem__)
         return self.allowed.terms.cheapest_size(pool, priority), priority

@@ -69,7 +69,20 @@ def test_cheaper_stand_in_blocks_no_work(action: str) -> None:
     web.edit(replicas=3)
     web.converge(30)
     assert action in web.kinds(vm(1))
-    assert sum(one.priority == "Regular" for one in web.vms.values()) <= 2
+    assert sum(one.priority == "Regular" for one in web.vms.values()) == 2
+
+
+def test_cheaper_successor_keeps_the_base() -> None:
+    """If a fleet grows to its limit while a Spot VM replaces a Regular one, it ends with ``baseRegular`` Regular VMs."""
+    web = PricedFleet(2.25, replicas=2, update=quick(maxSurge=1))
+    web.missing = 1
+    web.edit(spot={"regularPercentageAboveBase": 67})
+    web.ask(vm(1))
+    web.until(lambda: vm(3) in web.vms)
+    web.edit(replicas=3, spot={"baseRegular": 2})
+    web.converge(30)
+    web.run(30)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular", "Regular", "Spot"]
 
 
 def test_cheaper_helper_keeps_the_record() -> None:
