@@ -145,14 +145,16 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
 
 
 def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
-    """Return that only the successor of another VM makes this one spare, and would weaken a promise in its place.
+    """Return that this VM has no successor yet, and another that has one would weaken a promise by staying in its place.
 
     Its own successor may find no capacity or fail. Then another VM stays, and it is unknown which.
     """
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    if _surplus(context, pool):
+    # The floor may keep the other VMs until one in doubt is gone, and they have the surge.
+    is_awaited = context.health[member.name] is not Answer.YES
+    if _surplus(context, pool) or (is_awaited and budget_of(context.fleet, pool).missing):
         return None
     others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)

@@ -57,7 +57,7 @@ class Ledger:
         on_trial: The pools whose new template is not proven yet.
         try_successor: Returns why the successor of a VM could not be created after some others have left.
         try_place: Returns which promise the place of its successor would weaken.
-        try_borrowing: Returns which promise the successor of another VM would weaken in its place.
+        try_borrowing: Returns which promise another VM that has a successor would weaken by staying in its place.
         try_round: Returns what it waits for to leave together with others.
     """
 

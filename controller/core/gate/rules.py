@@ -199,7 +199,7 @@ def _successor_in_place(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _own_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """A VM that works goes in exchange for the successor of another one only if that weakens no promise either."""
+    """A VM that works goes before it has a successor only if no other VM could stay in its place and weaken a promise."""
     if not proposal.deletes or proposal.early:
         return None
     return ledger.try_borrowing(proposal.member, proposal.reason)

@@ -433,6 +433,18 @@ def test_drained_request_behind_a_silent_vm() -> None:
     assert list(web.vms) == [vm(3)]
 
 
+def test_persons_drain_behind_a_silent_vm() -> None:
+    """A silent VM is replaced although the request for a VM that a person has drained waits behind it."""
+    web = RunningFleet(replicas=3, drain={"timeoutMinutes": 1})
+    web.missing = 2
+    web.ask(vm(3), action=Action.DRAIN)
+    web.run(3)
+    web.ask(vm(1), vm(3))
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.converge(60)
+    assert (list(web.vms), web.sent("restore")) == ([vm(2), vm(4), vm(5)], [])
+
+
 def test_scale_in_names_the_failing_cancel() -> None:
     """If a scale-in waits for a VM that a failing hook does not put back, the hook is the reason for the stall."""
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}

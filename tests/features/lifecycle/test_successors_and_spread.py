@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from providers.base import Priority
+from providers.base import Health, Priority
 from tests.features.lifecycle.test_promises import THREE_ZONES, Web
 from tests.harness.running_fleet import NEW, pools, quick, vm
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -85,3 +86,31 @@ def test_marked_vm_lends_no_place() -> None:
     web.ask(vm(2), vm(3))
     web.run(14)
     assert {vm(2), vm(3)} & web.vms.keys() == {vm(2)}
+
+
+def test_silent_vm_waits_for_no_surge() -> None:
+    """With ``maxUnavailable``, a silent VM is replaced although the VM that has the only successor must serve until then."""
+    web = Web(update=quick(0, maxSurge=1, maxUnavailable=1))
+    web.missing = 2
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.ask(vm(2))
+    web.until(lambda: web.sent("create"))
+    assert not web.sent("delete")
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.ask(vm(1))
+    web.until(lambda: not {vm(1), vm(2)} & web.vms.keys(), 60)
+
+
+def test_withdrawn_successor_takes_no_other_place() -> None:
+    """Despite ``maxUnavailable``, no VM goes first while a VM in another zone has a successor and could stay in its place."""
+    web = Web(replicas=6, update=quick(0, maxSurge=2, maxUnavailable=2))
+    assert [web.vms[vm(serial)].zone for serial in (1, 2, 5)] == ["2", "1", "1"]
+    web.ask(vm(1), vm(2))
+    web.one_pass()
+    web.ask(vm(5))
+    web.until(lambda: web.sent("create"))
+    web.fill("1")
+    web.until(lambda: web.sent("delete"))
+    web.hold(vm(1))
+    web.run(10)
+    assert web.zones == {"1": 2, "2": 2, "3": 2}
