@@ -67,7 +67,7 @@ def _turning_spot(
 ) -> Counter[str]:
     """Count the Regular VMs of each pool that are being replaced and have a Spot successor."""
     spot = {vm.name for vm in members if vm.instance.priority is Priority.SPOT}
-    originals = {doubles[name] for name in spot & doubles.keys()} - spot
+    originals = {doubles[name] for name in spot & doubles.keys()} - spot - doubles.keys()
     return Counter(context.pools[name].name for name in originals & being_replaced(context))
 
 

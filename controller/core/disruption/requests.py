@@ -32,6 +32,7 @@ _WHY = {
 _NOT_IN = {
     Action.RESTART: (PowerState.STOPPED, PowerState.DEALLOCATED),
     Action.REDEPLOY: (PowerState.DEALLOCATED,),
+    Action.REIMAGE: (PowerState.DEALLOCATED,),
     Action.STOP: (PowerState.DEALLOCATED,),
 }
 """The power states in which Azure refuses an action."""

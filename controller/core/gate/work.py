@@ -152,9 +152,11 @@ def _wanted_but_missing(context: PlanningContext, draft: PlanDraft) -> list[Memb
 def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:
     """Whether nothing will bring back a VM that is not available, so that no other work waits for it."""
     candidate = find_candidates(context).get(member.name)
-    has_record = member.name in context.disruption_records
-    if not has_record and member.name in without_traffic(context.observed):
+    record = context.disruption_records.get(member.name)
+    if record is None and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
+    if record and record.stays_drained:
+        return True  # No work on it ends the drain of a person.
     # The work that has the surge must not wait for a VM whose own work waits for it.
     if member.name in _waiting_for_surge(context):
         return not _may_recover(context, member)

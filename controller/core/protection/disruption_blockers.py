@@ -90,8 +90,6 @@ def switched_off(context: PlanningContext, member: Member) -> Blocked | None:
 def is_off_on_purpose(context: PlanningContext, member: Member) -> bool:
     """Whether certainly a person has taken a VM out of service. A VM that is only stopped may have shut itself down."""
     record = context.disruption_records.get(member.name)
-    if record and record.waits and record.stays_drained:
-        return True  # The person's drain lasts while their next request waits.
     if record and record.is_by_person:
         return not record.waits
     is_deallocated = member.instance.power_state is PowerState.DEALLOCATED

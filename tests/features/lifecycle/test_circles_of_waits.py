@@ -445,6 +445,34 @@ def test_persons_drain_behind_a_silent_vm() -> None:
     assert (list(web.vms), web.sent("restore")) == ([vm(2), vm(4), vm(5)], [])
 
 
+@pytest.mark.parametrize("action", [Action.RESTART, Action.REIMAGE, Action.DEALLOCATE])
+def test_no_wait_for_a_drained_vm(action: Action) -> None:
+    """A replacement does not wait for a VM that a person has drained, whose next request waits behind it and leaves it drained."""
+    web = RunningFleet(replicas=3, drain={"timeoutMinutes": 1})
+    web.missing = 1
+    web.ask(vm(3), action=Action.DRAIN)
+    web.run(3)
+    web.ask(vm(1))
+    web.one_pass()
+    web.ask(vm(3), action=action)
+    web.until(lambda: action.lower() in web.kinds(vm(3)), 60)
+    assert (web.names("delete"), web.sent("restore")) == ([vm(1)], [])
+
+
+def test_reimage_of_a_deallocated_vm() -> None:
+    """A request to reimage a deallocated VM is not sent, stalls the fleet, and holds up no replacement."""
+    web = RunningFleet(replicas=3)
+    web.missing = 1
+    web.ask(vm(3), action=Action.DEALLOCATE)
+    web.run(4)
+    web.ask(vm(1))
+    web.one_pass()
+    web.ask(vm(3), action=Action.REIMAGE)
+    web.run(60)
+    assert (web.names("delete"), web.last.error_messages) == ([vm(1)], ())
+    assert web.stalled
+
+
 def test_scale_in_names_the_failing_cancel() -> None:
     """If a scale-in waits for a VM that a failing hook does not put back, the hook is the reason for the stall."""
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}
