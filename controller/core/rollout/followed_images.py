@@ -356,6 +356,12 @@ def next_versions(
             yield pool, first.version, first.at + age
 
 
+def has_next_version(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether the next pass ends a rollback that this one has decided, because a later version is due."""
+    is_free = progress.is_followed and progress.state is State.ROLLED_BACK and not progress.pause
+    return bool(is_free and context.fleet.update.image and _due(context, pool, progress.image))
+
+
 def paused_versions(
     context: PlanningContext, progress: Mapping[str, Progress]
 ) -> Iterator[tuple[Pool, str]]:

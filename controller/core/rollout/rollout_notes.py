@@ -83,7 +83,7 @@ def describe(one: PoolRollout) -> str:
         why = "new VMs failed" if one.cause else "a person undid it"
         verb = "has" if done == 1 else "have"
         words = f"rollout{where} rolled back, because {why}: {share} {verb} the earlier template"
-        waits = waits if one.outdated else after_rollback(one)
+        waits = waits if one.outdated or one.until else after_rollback(one)
         return f"{words}; {waits}" if waits else words
     verb = "is" if 1 in {done, one.desired} else "are"
     words = f"rollout{where}: {share} {verb} up to date"
@@ -232,6 +232,8 @@ def _rollout(
     if found.state == "Done" and progress.state is State.ROLLING and is_switched_off(context, pool):
         first = progress.waits or Blocked(Prevented.SWITCHED_OFF, _DEALLOCATED)
         return replace(found, state=WAITING, waits=first.detail, until=first.until)
+    if followed_images.has_next_version(context, pool, progress):
+        return replace(found, waits="a later version of the image is next", until=context.now)
     if found.idle and progress.waits:
         found = replace(found, waits=progress.waits.detail, until=progress.waits.until)
     if found.idle or not (found.outdated or found.proving):
@@ -243,6 +245,13 @@ def _rollout(
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
         return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
+    return _in_steps(found, context, pool, progress, draft)
+
+
+def _in_steps(
+    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> PoolRollout:
+    """Add what a rollout waits for that has begun and is not stopped."""
     skipped = steps.skipped(context, pool, progress)
     is_baking = found.proving or (
         steps.present_step(context.fleet, progress) and not steps.is_held(context, pool, progress)

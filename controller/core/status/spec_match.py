@@ -256,7 +256,7 @@ def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
             yield Mismatch(
                 ROLLED_BACK,
                 rollout_notes.describe(one),
-                lasting=not one.outdated or one.held or one.stuck,
+                lasting=not (one.outdated or one.until) or one.held or one.stuck,
             )
 
 

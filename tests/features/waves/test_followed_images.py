@@ -11,6 +11,7 @@ import pytest
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model.waves import Policy, Wave
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from providers.base import PowerOperation
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.workers.test_kept_disks import at_night, morning
@@ -113,6 +114,24 @@ def test_bad_version() -> None:
     web.region.publish_image(V2)
     web.converge()
     assert web.images == {V2: 2}
+
+
+def test_next_version_ends_a_rollback() -> None:
+    """A fleet is not stalled by the rollback of a version if a later one is waiting."""
+    web, _ = _web(minAgeDays=0)
+    web.edit(update={**_following(minAgeDays=0), "steps": [{"members": 2, "bakeMinutes": 60}]})
+    web.missing = 2
+    web.region.publish_image(V1)
+    web.until(lambda: V1 in web.images)
+    web.region.publish_image(V2)
+    web.new_process()
+    web.run(1)
+    for name in web.names("create"):
+        web.by_hand(name, PowerOperation.POWER_OFF)
+    stalls = set()
+    web.until(lambda: stalls.add(web.stalled) or V2 in web.images)
+    assert "RolledBack" in web.states
+    assert stalls == {None}
 
 
 def test_following_ends_after_a_bad_version() -> None:
