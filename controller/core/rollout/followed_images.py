@@ -358,8 +358,9 @@ def next_versions(
 
 def has_next_version(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the next pass ends a rollback that this one has decided, because a later version is due."""
-    is_free = progress.is_followed and progress.state is State.ROLLED_BACK and not progress.pause
-    return bool(is_free and context.fleet.update.image and _due(context, pool, progress.image))
+    if progress.state is not State.ROLLED_BACK or not context.fleet.update.image:
+        return False
+    return _of_pool(context, pool, progress, progress.edit).state is State.ROLLING
 
 
 def paused_versions(

@@ -232,7 +232,8 @@ def _rollout(
     if found.state == "Done" and progress.state is State.ROLLING and is_switched_off(context, pool):
         first = progress.waits or Blocked(Prevented.SWITCHED_OFF, _DEALLOCATED)
         return replace(found, state=WAITING, waits=first.detail, until=first.until)
-    if followed_images.has_next_version(context, pool, progress):
+    goes_on = not advance.is_stopped(context)
+    if goes_on and followed_images.has_next_version(context, pool, progress):
         return replace(found, waits="a later version of the image is next", until=context.now)
     if found.idle and progress.waits:
         found = replace(found, waits=progress.waits.detail, until=progress.waits.until)

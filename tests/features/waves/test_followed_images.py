@@ -134,6 +134,36 @@ def test_next_version_ends_a_rollback() -> None:
     assert stalls == {None}
 
 
+def test_later_version_behind_a_held_rollback() -> None:
+    """If a held VM keeps a skipped version, the fleet stays stalled and names the hold, although a later version is due."""
+    web, _ = _web(minAgeDays=0)
+    web.edit(update={**_following(minAgeDays=0), "steps": [{"members": 1, "bakeMinutes": 60}]})
+    web.region.publish_image(V1)
+    web.until(lambda: V1 in web.images)
+    web.run(5)
+    web.hold(*web.names("create"))
+    web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    web.region.publish_image(V2)
+    web.new_process()
+    web.run(30)
+    assert V2 not in web.images
+    assert web.stalled == "RolledBack"
+    assert "held by ops" in web.rollout.waits
+
+
+def test_later_version_in_a_suspended_fleet() -> None:
+    """The rollback of a suspended fleet names no time at which it ends, although a later version is due."""
+    web, _ = _web(minAgeDays=0)
+    web.region.add(BadTemplate(image=V1))
+    web.region.publish_image(V1)
+    web.settle("RolledBack")
+    web.edit(suspend=True)
+    web.region.publish_image(V2)
+    web.new_process()
+    web.run(5)
+    assert (web.rollout.until, web.rollout.held) == (None, True)
+
+
 def test_following_ends_after_a_bad_version() -> None:
     """A fleet that stops following its image after a rollback matches its spec, and new VMs get the version that works."""
     web, first = _web(minAgeDays=0)
