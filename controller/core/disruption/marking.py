@@ -157,7 +157,8 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         for one in selection.active
         if needs_substitute(context, one.candidate.reason, one.record.action)
     ]
-    leaving = _broken_victims(context) | (_broken_leftovers(context, works) & surplus)
+    unfit = _broken_leftovers(context, works) + _drained_by_person(context, works)
+    leaving = _broken_victims(context) | (unfit & surplus)
     surplus -= leaving
     room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})
     room[None] = fleet_budget(fleet).surge
@@ -231,6 +232,17 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
         if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
         if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
         if context.pools[vm.name].name not in taken
+    )
+
+
+def _drained_by_person(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
+    """Count the VMs that a scale-in takes first because a person has drained them. They serve in the place of no other."""
+    staying = context.pools.keys() - {work.member.name for work in works}
+    return Counter(
+        context.pools[name].name
+        for name, record in context.disruption_records.items()
+        if record.drained_at and (record.stays_drained or record.action is Action.DRAIN)
+        if name in staying and context.blockers.may_delete(name)
     )
 
 

@@ -459,6 +459,20 @@ def test_no_wait_for_a_drained_vm(action: Action) -> None:
     assert (web.names("delete"), web.sent("restore")) == ([vm(1)], [])
 
 
+def test_drained_surplus_is_no_substitute() -> None:
+    """A scale-in deletes the drained VM that the spec names, although the replacement of another is requested meanwhile."""
+    web = RunningFleet(replicas=4, drain={"timeoutMinutes": 20})
+    web.missing = 1
+    web.ask(vm(4), action=Action.DRAIN)
+    web.run(2)
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.run(1)
+    web.missing = 0
+    web.ask(vm(1))
+    web.converge(60)
+    assert web.names("delete") == [vm(4), vm(1)]
+
+
 def test_reimage_of_a_deallocated_vm() -> None:
     """A request to reimage a deallocated VM is not sent, stalls the fleet, and holds up no replacement."""
     web = RunningFleet(replicas=3)
