@@ -157,8 +157,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         for one in selection.active
         if needs_substitute(context, one.candidate.reason, one.record.action)
     ]
-    unfit = _broken_leftovers(context, works) + _drained_by_person(context, works)
-    leaving = _broken_victims(context) | (unfit & surplus)
+    leaving = _unfit_victims(context) | (_broken_leftovers(context, works) & surplus)
     surplus -= leaving
     room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})
     room[None] = fleet_budget(fleet).surge
@@ -206,15 +205,16 @@ def _surge(context: PlanningContext, pool: Pool) -> int:
     return min(surge, proven_surge.limit(context.memory, pool.name, surge) + in_doubt)
 
 
-def _broken_victims(context: PlanningContext) -> Counter[str]:
-    """Count the broken VMs of each pool that a scale-in drains.
+def _unfit_victims(context: PlanningContext) -> Counter[str]:
+    """Count the VMs of each pool that a scale-in drains, and that would not serve again: broken, or drained by a person.
 
-    None becomes a substitute: work on it would take the place of the VM that it stands in for, and make it surplus again.
+    None becomes a substitute. Work on a broken one would take the place of the VM that it stands in for, and make it surplus again.
     """
     return Counter(
         context.pools[name].name
         for name in context.marked_for_scale_in
-        if name in context.pools and context.health[name] is Answer.NO
+        if name in context.pools
+        if context.health[name] is Answer.NO or context.disruption_records[name].stays_drained
     )
 
 
@@ -232,17 +232,6 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
         if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
         if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
         if context.pools[vm.name].name not in taken
-    )
-
-
-def _drained_by_person(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
-    """Count the VMs that a scale-in takes first because a person has drained them. They serve in the place of no other."""
-    staying = context.pools.keys() - {work.member.name for work in works}
-    return Counter(
-        context.pools[name].name
-        for name, record in context.disruption_records.items()
-        if record.drained_at and (record.stays_drained or record.action is Action.DRAIN)
-        if name in staying and context.blockers.may_delete(name)
     )
 
 
