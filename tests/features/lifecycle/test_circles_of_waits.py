@@ -473,6 +473,35 @@ def test_drained_surplus_is_no_substitute() -> None:
     assert web.names("delete") == [vm(4), vm(1)]
 
 
+def _beside_drained_vm() -> RunningFleet:
+    """Return a fleet of six VMs with a surge of two, whose last VM a person has drained."""
+    web = RunningFleet(replicas=6, update=quick(maxSurge=2, maxUnavailable=0))
+    web.missing = 1
+    web.ask(vm(6), action=Action.DRAIN)
+    web.run(3)
+    return web
+
+
+def test_successors_stay_beside_a_drained_vm() -> None:
+    """Two replacements beside a VM that a person has drained create two VMs, and delete only the two that they replace."""
+    web = _beside_drained_vm()
+    web.ask(vm(1), vm(2))
+    web.run(20)
+    assert sorted(web.names("delete")) == [vm(1), vm(2)]
+    assert web.names("create") == [vm(7), vm(8)]
+
+
+def test_drained_vm_takes_no_surge() -> None:
+    """A second replacement gets its successor while the first one drains, although a person has drained a third VM."""
+    web = _beside_drained_vm()
+    web.edit(drain={"timeoutMinutes": 20})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.ask(vm(2))
+    web.run(10)
+    assert (web.names("create"), web.names("delete")) == ([vm(7), vm(8)], [])
+
+
 def test_reimage_of_a_deallocated_vm() -> None:
     """A request to reimage a deallocated VM is not sent, stalls the fleet, and holds up no replacement."""
     web = RunningFleet(replicas=3)
