@@ -253,8 +253,16 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
-    lost = Counter(fleet.actual[name].pool for name in context.lost.difference(names))
-    for name, number in lost.items():
+    # So is that of a VM for which one stands in that is only surplus by lower demand.
+    in_demand = (
+        name
+        for name in context.decisions.replacing
+        if places_of(context.pools[name]) > context.pools[name].count
+    )
+    apart = Counter(
+        fleet.actual[name].pool for name in {*context.lost, *in_demand}.difference(names)
+    )
+    for name, number in apart.items():
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
         kept += _first(terms, before - taken, min(number, before.total() - taken.total()))
     room = min(context.fleet.count, recorded.total()) - kept.total() - vacant.total()

@@ -225,6 +225,23 @@ def test_returning_demand_stays_within_the_limit() -> None:
     web.until(lambda: web.serving_by_pool()["b"] == len(web.vms) - 1 == 3, 30)
 
 
+def test_surplus_substitute_frees_no_money() -> None:
+    """A VM that is surplus by lower demand stands in for one that is restarted. No other pool gets its money meanwhile."""
+    spec = pools(a=3, b=1)
+    web = ScalingFleet(**spec, drain={"timeoutMinutes": 10}, update=quick(maxSurge=1))
+    web.services, web.missing = replace(web.services, prices=PRICES), 2
+    web.edit(limits={"maxHourlyCost": 4})
+    web.one_pass()
+    spec["pools"][1]["replicas"] = 2
+    web.edit(**spec, operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.one_pass()
+    web.scale(2)
+    web.run(5)
+    web.scale(None)
+    web.run(30)
+    assert (web.names("restart"), web.serving_by_pool()["b"]) == ([vm(1)], 1)
+
+
 def test_last_surplus_vm_frees_its_money() -> None:
     """A pool whose count falls to 0 loses the only VM of the fleet, and another pool then gets its money."""
     spec = pools(a=1, b=0)
