@@ -253,14 +253,14 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
-    # So is that of a VM for which one stands in that is only surplus by lower demand.
-    in_demand = (
+    # The same holds for a VM that is replaced or restarted while only lower demand has shrunk its pool: demand may return.
+    in_shrunk_pools = (
         name
         for name in context.decisions.replacing
         if places_of(context.pools[name]) > context.pools[name].count
     )
     apart = Counter(
-        fleet.actual[name].pool for name in {*context.lost, *in_demand}.difference(names)
+        fleet.actual[name].pool for name in {*context.lost, *in_shrunk_pools}.difference(names)
     )
     for name, number in apart.items():
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)

@@ -152,9 +152,9 @@ def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> 
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    # The floor may keep the other VMs until one in doubt is gone, and they have the surge.
-    is_awaited = context.health[member.name] is not Answer.YES
-    if _surplus(context, pool) or (is_awaited and budget_of(context.fleet, pool).missing):
+    # A VM in doubt may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
+    is_in_doubt = context.health[member.name] is not Answer.YES
+    if _surplus(context, pool) or (is_in_doubt and budget_of(context.fleet, pool).missing):
         return None
     others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)
