@@ -4,7 +4,8 @@ Each entry has the serial number of a VM, or its name if it has none, and the le
 request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
 A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
-``<3`` after an entry says that the start of its drain was postponed by three minutes. It stands apart, so that older versions skip it.
+``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in is
+the request that it has taken the place of. Both stand apart, so that older versions skip them.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -71,7 +72,7 @@ _ENTRY = re.compile(
     r"(?<!\S)(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
     r"(?:/(?P<action>[a-z])(?P<number>\d{0,2}))?"
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
-    r"(?: <(?P<postponed>\d{1,6}))?(?!\S)"
+    r"(?: <(?P<postponed>\d{1,6}))?(?: \?(?P<deferred>[a-z]?))?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -96,6 +97,7 @@ class DisruptionRecord:
         unknown: The entry of a newer version.
         hooks_are_done: The action is a drain alone, and its hooks have ended it.
         was_down: The VM was down before its operation or maintenance, which is therefore not to blame if it stays down.
+        deferred: What a person had requested before a scale-in chose the VM. It is done if the VM stays after all.
     """
 
     key: str
@@ -112,6 +114,7 @@ class DisruptionRecord:
     postponed: int = 0
     hooks_are_done: bool = False
     was_down: bool = False
+    deferred: Action | None = None
 
     @property
     def text(self) -> str:
@@ -131,6 +134,7 @@ class DisruptionRecord:
             "!" * self.stays_drained,
             f"+{tag_values.format_start(self.acted_at)}" if self.acted_at else "",
             f" <{self.postponed}" if self.postponed and self.drained_at else "",
+            f" ?{_LETTERS[self.deferred]}" if self.deferred else "",
         )
         return "".join(parts)
 
@@ -159,6 +163,24 @@ class DisruptionRecord:
         """Whether a person has asked that the VM is switched off or drained, and stays so."""
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
         return self.reason is Reason.ASKED and is_lasting
+
+    @property
+    def as_requested(self) -> DisruptionRecord:
+        """The record with the deferred request in the place of the scale-in, if there is one."""
+        if self.deferred is None:
+            return self
+        return replace(self, reason=Reason.ASKED, waits=True, action=self.deferred, deferred=None)
+
+    def for_scale_in(self) -> DisruptionRecord:
+        """Return the record of a scale-in that takes the place of this one. It keeps the drain, and what a person has asked for."""
+        is_drained_by_person = self.action is Action.DRAIN and self.reason is Reason.ASKED
+        is_unsent = self.reason is Reason.ASKED and self.acted_at is None
+        return DisruptionRecord(
+            self.key,
+            Reason.SCALE_IN,
+            stays_drained=is_drained_by_person or self.stays_drained,
+            deferred=self.action if is_unsent and not is_drained_by_person else self.deferred,
+        ).with_drain_of(self)
 
     def draining(self, now: datetime) -> DisruptionRecord:
         """Return the record with which a drain begins, unless one has begun."""
@@ -254,6 +276,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         stays_drained=bool(entry["stays"]),
         restoring=bool(entry["restoring"]),
         acted_at=tag_values.parse_time(entry["acted"]),
+        deferred=_ACTIONS.get(entry["deferred"]),
     )
 
 

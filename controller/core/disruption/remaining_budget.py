@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 _OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
+_DEFERRED = len(" ?r")
 _OTHER_TAGS = 16
 """How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
 _OTHER_LISTS = (
@@ -115,7 +116,9 @@ def used_length(context: PlanningContext) -> int:
         record for record in read_records(context.observed) if record.reason is None
     )
     return len(unknown) + sum(
-        len(record.text) + 1 if record.waits else full_length(context, members[name], record.action)
+        len(record.text) + 1
+        if record.waits
+        else full_length(context, members[name], record.action) + _DEFERRED * bool(record.deferred)
         for name, record in context.disruption_records.items()
     )
 

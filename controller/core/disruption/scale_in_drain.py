@@ -7,7 +7,6 @@ pass and prefers them; those that it no longer needs are put back into service.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain, marking, remaining_budget
@@ -125,13 +124,10 @@ class _Drainer:
             else:
                 self._keep_request(one, before, obstacle)
             return False
-        record = DisruptionRecord(key_of(member), Reason.SCALE_IN).draining(context.now)
-        state = drain.BEGINNING
-        if before and before.drained_at:
-            by_person = before.action is Action.DRAIN or before.stays_drained
-            record = replace(record.with_drain_of(before), stays_drained=by_person)
-            if before.reason is Reason.SCALE_IN:
-                record, state = drain.draining(context, one, record)
+        record = before or DisruptionRecord(key_of(member), None)
+        record, state = record.for_scale_in().draining(context.now), drain.BEGINNING
+        if before and before.drained_at and before.reason is Reason.SCALE_IN:
+            record, state = drain.draining(context, one, record)
         outcomes.carry_out(one, state)
         outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
         return state.waits is None

@@ -114,7 +114,7 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     record = context.disruption_records.get(member.name)
     if member.adopted or tags.SERIAL not in member.instance.tags:
         return False
-    if record is not None and (record.reason is not Reason.SCALE_IN or record.stays_drained):
+    if record and (record.as_requested.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
     # A drain hook may have made its probe fail.
     started = record.first_drained_at if record else None

@@ -108,9 +108,15 @@ def with_record(
     return {LEAVING: disruption_records.format_records(filter(None, found))}
 
 
+def find_request(context: PlanningContext, member: Member) -> DisruptionRecord | None:
+    """Return the disruption record of a VM as a command sees it: a request that a scale-in has deferred still stands."""
+    record = context.disruption_records.get(member.name)
+    return record and record.as_requested
+
+
 def overridden(context: PlanningContext, member: Member, action: Action) -> Iterator[str]:
     """Say which request for a VM is lost by a new one: each VM has one disruption record."""
-    record = context.disruption_records.get(member.name)
+    record = find_request(context, member)
     if (
         record is None
         or record.action is action

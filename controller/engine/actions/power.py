@@ -159,7 +159,7 @@ def _records_now(
 
 def _already_running(context: PlanningContext, member: Member) -> Decision:
     """Decide about the start of a VM that runs. It must not be switched off later for an earlier request."""
-    record, runs = context.disruption_records.get(member.name), "It is already running."
+    record, runs = instance_checks.find_request(context, member), "It is already running."
     if (
         record is None
         or not record.is_by_person
@@ -225,7 +225,7 @@ def _is_drained_by_person(record: DisruptionRecord) -> bool:
 
 def _withdraw(request: ActionRequest, context: PlanningContext, member: Member) -> Decision:
     """End a drain, or withdraw a request that was not sent. Records of other commands and of the controller stay."""
-    record = context.disruption_records.get(member.name)
+    record = instance_checks.find_request(context, member)
     if record and record.stays_drained and _action(request) is Action.DRAIN:
         note = f"It gets traffic again when it runs after the other request ({record.action})."
         return Decision(

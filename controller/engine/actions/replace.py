@@ -67,7 +67,7 @@ def _new_tags(
 
 
 def _replaced_among(context: PlanningContext, members: Sequence[Member]) -> list[Member]:
-    found = ((one, context.disruption_records.get(one.name)) for one in members)
+    found = ((one, instance_checks.find_request(context, one)) for one in members)
     return [
         one
         for one, record in found

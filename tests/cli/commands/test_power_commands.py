@@ -330,3 +330,21 @@ def test_start_needs_no_room_for_a_tag(shell: Shell) -> None:
 def _filled(found: dict[str, str], *, without: str) -> dict[str, str]:
     kept = {name: text for name, text in found.items() if name != without}
     return kept | {f"own-{number}": "x" for number in range(50 - len(kept))}
+
+
+@pytest.mark.parametrize(
+    ("request_", "withdrawal"),
+    [("replace", "replace --cancel"), ("restart", "restart --cancel"), ("stop", "start")],
+)
+def test_deferred_request_is_withdrawn(shell: Shell, request_: str, withdrawal: str) -> None:
+    """A request can be withdrawn while a scale-in drains its VM, which then serves again if the scale-in is withdrawn too."""
+    fleet = RunningFleet.create(shell, "drain: {}")
+    assert shell.run(request_, "web/web-000003").code == 0
+    scale_in = ("replicas: 3", "replicas: 2\n  scaleIn: {remove: [web-000003]}")
+    fleet.edit(*scale_in)
+    shell.run("reconcile", PATH)
+    assert shell.run(*withdrawal.split(), "web/web-000003").code == 0
+    fleet.edit(*reversed(scale_in))
+    assert fleet.reconcile("--audit", "a.log").code == 0
+    assert {one["call"] for one in fleet.intents()} <= {"putGroup", "setTraffic"}
+    assert (fleet.status()["available"], fleet.work()) == (3, [])

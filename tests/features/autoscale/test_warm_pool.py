@@ -157,6 +157,17 @@ def test_scale_in_refills_after_the_drain() -> None:
     )
 
 
+def test_vm_to_replace_is_not_kept() -> None:
+    """A VM that a person wants replaced does not go into the warm pool, although a scale-in has drained it."""
+    web = ScalingFleet(4, autoscale=rules(most=4), drain={"timeoutMinutes": 2})
+    web.scale(3)
+    web.until(lambda: web.sent("drain"))
+    (name,) = web.names("drain")
+    web.write_tags(web.tags | {tags.LEAVING: f"{web.tags[tags.LEAVING]} ?"})
+    web.reach(3)
+    assert web.kinds(name) == ["drain", "delete"]
+
+
 def test_drained_vm_is_called_deallocated() -> None:
     """During a drain, plans say which VM goes into the warm pool, and which one is deleted because that is full."""
     web = ScalingFleet(5, autoscale=rules(1, most=5), drain={"timeoutMinutes": 2})
