@@ -210,10 +210,11 @@ def _unfit_victims(context: PlanningContext) -> Counter[str]:
 
     None becomes a substitute. Work on a broken one would take the place of the VM that it stands in for, and make it surplus again.
     """
+    marked = context.marked_for_scale_in
+    victims = [vm.name for vm in context.by_phase.active if vm.name in marked] if marked else []
     return Counter(
         context.pools[name].name
-        for name in context.marked_for_scale_in
-        if name in context.pools
+        for name in victims
         if context.health[name] is Answer.NO or context.disruption_records[name].stays_drained
     )
 
@@ -223,7 +224,7 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
 
     A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
     """
-    staying = context.pools.keys() - {work.member.name for work in works}
+    staying = {vm.name for vm in context.by_phase.active} - {work.member.name for work in works}
     down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
     taken = {context.pools[name].name for name in down}
     return Counter(
