@@ -8,7 +8,6 @@ from controller.core.context.planning_context import Decisions
 from controller.core.disruption import record_updates
 from controller.core.disruption.outcome import Outcomes
 from controller.core.lifecycle import extensions, naming
-from controller.core.model.reasons import Reason
 from controller.core.rollout import sources
 from controller.core.scaling import scaling
 from controller.core.stateful import scaling as slot_scaling
@@ -17,8 +16,6 @@ from controller.core.warm_pool import starting
 if TYPE_CHECKING:
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-
-_OF_SCALE_IN = frozenset({Reason.SCALE_IN, Reason.DRAIN_ENDED})
 
 
 def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
@@ -46,7 +43,7 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
         member
         for member in by_phase.active
         if member.name in context.disruption_records
-        and context.disruption_records[member.name].reason in _OF_SCALE_IN
+        and context.disruption_records[member.name].serves_if_needed
         if context.pools[member.name].autoscale and not surplus[context.pools[member.name].name]
     )
     record_updates.end_only(Outcomes(context, draft), needed)

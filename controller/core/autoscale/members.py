@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import marking
 from controller.core.model.autoscale import Members
 from controller.core.model.availability import Answer, AvailabilitySource
-from controller.core.model.reasons import Reason
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection import limits
 from controller.core.zone_loss import lost
@@ -18,8 +17,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
-
-_LEAVING_SERVICE = frozenset({Reason.SCALE_IN, Reason.DRAIN_ENDED})
 
 
 def members_of(
@@ -83,7 +80,7 @@ def _in_work(context: PlanningContext) -> Iterator[str]:
         yield from (candidate.member.name for candidate in selection.new)
     yield from (work.member.name for work in selection.active)
     records = context.disruption_records.items()
-    yield from (name for name, record in records if record.reason in _LEAVING_SERVICE)
+    yield from (name for name, record in records if record.serves_if_needed)
 
 
 def _paired(context: PlanningContext) -> Iterator[str]:

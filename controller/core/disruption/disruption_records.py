@@ -165,6 +165,13 @@ class DisruptionRecord:
         return self.reason is Reason.ASKED and is_lasting
 
     @property
+    def serves_if_needed(self) -> bool:
+        """Whether the VM is drained for a scale-in, or is on its way back into service with nothing to do before."""
+        return self.reason in {Reason.SCALE_IN, Reason.DRAIN_ENDED} or (
+            self.waits and self.restoring
+        )
+
+    @property
     def as_requested(self) -> DisruptionRecord:
         """The record with the deferred request in the place of the scale-in, if there is one."""
         if self.deferred is None:

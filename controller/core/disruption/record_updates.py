@@ -116,11 +116,12 @@ def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
     """Undo the drains of these VMs, and leave all other records as they are."""
     context = outcomes.context
     for member in members:
-        _end(
-            outcomes,
-            Candidate(member, Reason.DRAIN_ENDED, ""),
-            context.disruption_records[member.name],
-        )
+        record = context.disruption_records[member.name]
+        one = Candidate(member, Reason.DRAIN_ENDED, "it no longer has to be drained", Action.DRAIN)
+        if record.waits:
+            outcomes.restore(one, record, Stage.RESTORING, None)
+        else:
+            _end(outcomes, one, record)
     changed = {
         context.disruption_records[name].key: record
         for name, record in outcomes.disruption_records.items()

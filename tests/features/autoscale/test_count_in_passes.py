@@ -311,6 +311,21 @@ def test_frozen_fleet_ends_drains() -> None:
     assert web.sent("create", "delete") == []
 
 
+def test_frozen_fleet_keeps_deferred_request() -> None:
+    """In a frozen fleet, a drained VM that is needed serves again, and the request that its scale-in has deferred stays."""
+    web = at(4, drain={"timeoutMinutes": 30})
+    web.needs = 3
+    web.until(lambda: len(web.serving) == 3)
+    (name,) = web.names("drain")
+    web.write_tags(web.tags | {tags.LEAVING: f"{web.tags[tags.LEAVING]} ?"})
+    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
+    web.until(lambda: name in web.serving, minutes=10)
+    web.run(5)
+    assert (web.kinds(name), web.sent("create")) == (["drain", "restore"], [])
+    web.fleet = replace(web.fleet, is_frozen=False)
+    web.until(lambda: name not in web.vms, minutes=60)
+
+
 def test_guard_checks_counts() -> None:
     """The guard rejects creations for a count that is not recorded, and deletions in a frozen fleet."""
     web = at(3)
