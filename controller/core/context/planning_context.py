@@ -236,6 +236,15 @@ class PlanningContext:
         return len(by_phase.active) + len(by_phase.failed) + len(by_phase.outside) - off
 
     @property
+    def records_in_force(self) -> Mapping[str, DisruptionRecord]:
+        """The disruption records without those of stuck deletions, which are only kept in case the VM comes back."""
+        stuck = {member.name for member in self.by_phase.stuck_deleting}
+        records = self.disruption_records
+        return (
+            {name: one for name, one in records.items() if name not in stuck} if stuck else records
+        )
+
+    @property
     def marked_for_scale_in(self) -> set[str]:
         """The VMs whose drain a scale-in has begun. It prefers them."""
         records = self.disruption_records.items()

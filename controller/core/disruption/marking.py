@@ -224,7 +224,7 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
 
     A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
     """
-    staying = {vm.name for vm in context.by_phase.active} - {work.member.name for work in works}
+    staying = context.pools.keys() - {work.member.name for work in works}
     down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
     taken = {context.pools[name].name for name in down}
     return Counter(
@@ -267,7 +267,7 @@ def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, R
     active = {one.member.name for one in selection.active}
     ending = Counter(
         context.pools[name].name
-        for name, record in context.disruption_records.items()
+        for name, record in context.records_in_force.items()
         if name not in active and name in context.pools and not record.waits
         if needs_substitute(context, record.reason, record.action)
         or record.reason is Reason.DRAIN_ENDED

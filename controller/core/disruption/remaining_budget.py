@@ -60,7 +60,7 @@ NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
 def _is_marked(context: PlanningContext, pool: Pool) -> bool:
     return any(
         context.pools.get(name) is pool and needs_substitute(context, record.reason, record.action)
-        for name, record in context.disruption_records.items()
+        for name, record in context.records_in_force.items()
         if not record.waits
     )
 

@@ -195,7 +195,7 @@ def being_replaced(context: PlanningContext) -> set[str]:
     """Return the VMs that the scale set has marked for a replacement."""
     return {
         name
-        for name, record in context.disruption_records.items()
+        for name, record in context.records_in_force.items()
         if record.action is Action.REPLACE and not record.waits
     }
 

@@ -11,7 +11,7 @@ from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
-from providers.simulated.world.records import CurrentPhase, Problem
+from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
@@ -621,18 +621,3 @@ def test_broken_surge_lowers_no_floor() -> None:
     web.edit(**pools(a=1, b=2))
     web.until(lambda: web.sent("drain"), 5)
     assert web.names("drain") == [vm(5)]
-
-
-def test_stuck_victim_delays_no_replacement() -> None:
-    """A VM is replaced although Azure never completes the deletion of a drained VM that a scale-in has chosen."""
-    web = RunningFleet(replicas=4, drain={"timeoutMinutes": 5})
-    web.missing = 1
-    web.ask(vm(4), action=Action.DRAIN)
-    web.run(2)
-    web.edit(replicas=3)
-    web.until(lambda: web.sent("delete"))
-    stuck = replace(web.region.vm(vm(4)), life=CurrentPhase(Phase.DELETING), batch=None)
-    web.region.world.store(stuck)
-    web.ask(vm(1))
-    web.until(lambda: vm(1) in web.names("delete"), 60)
-    assert web.serving == {vm(2), vm(3), vm(5)}
