@@ -7,7 +7,7 @@ from enum import IntEnum
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
-from controller.core.model.availability import NOT_SERVING, Phase, classify
+from controller.core.model.availability import FAILED_OR_EVICTED, NOT_SERVING, Phase, classify
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR, created_from
 from controller.core.placement.spread import DeletePreference
 from controller.spec.values import SizeAllocation, VictimAge, VictimOrder
@@ -30,15 +30,17 @@ class Tier(IntEnum):
     """An earlier delete request got no response and may still arrive."""
     NAMED = 1
     """Named in ``scaleIn.remove``."""
-    NOT_SERVING = 2
+    FAILED = 2
+    """A failed creation or an evicted VM, which would be deleted anyway, under HealthFirst."""
+    NOT_SERVING = 3
     """Not serving, under HealthFirst."""
-    DRAINED = 3
+    DRAINED = 4
     """Chosen by an earlier pass, and taken out of service."""
-    SUBSTITUTE = 4
+    SUBSTITUTE = 5
     """Created to replace a VM of the pool that is kept after all."""
-    OUTSIDE = 5
+    OUTSIDE = 6
     """In a domain that is not eligible."""
-    SPREAD = 6
+    SPREAD = 7
     """All others: the spread decides."""
 
 
@@ -213,9 +215,9 @@ def _tier(selection: VictimSelection, member: Member) -> Tier:
         return Tier.UNANSWERED
     if is_named(selection, member.name):
         return Tier.NAMED
-    not_serving = classify(member.instance, selection.now) in NOT_SERVING
-    if not_serving and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
-        return Tier.NOT_SERVING
+    phase = classify(member.instance, selection.now)
+    if phase in NOT_SERVING and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
+        return Tier.FAILED if phase in FAILED_OR_EVICTED else Tier.NOT_SERVING
     if member.name in selection.drained:
         return Tier.DRAINED
     if _is_substitute(selection, member):

@@ -83,7 +83,7 @@ class _Explainer:
         """Return the reason of a VM that is deleted regardless of the spread; empty for others."""
         tier = preference_of(self._selection, member).tier
         match tier:
-            case Tier.NOT_SERVING:
+            case Tier.FAILED | Tier.NOT_SERVING:
                 return f"it is not serving ({classify(member.instance, self._selection.now).value})"
             case Tier.SUBSTITUTE if original := member.instance.tags.get(SUBSTITUTE_FOR):
                 return f"it was the substitute for {original} while its zone had failed"

@@ -152,7 +152,7 @@ def _deletions_left(
     named = [one.name for one in selection.members if is_named(selection, one.name)]
     deletable = sum(name not in kept for name in named)
     broken = sum(
-        preference_of(selection, selection.by_name[name]).tier is Tier.NOT_SERVING
+        preference_of(selection, selection.by_name[name]).tier in {Tier.FAILED, Tier.NOT_SERVING}
         for name, blocker in kept.items()
         if blocker.reason is Prevented.IN_PROGRESS
     )

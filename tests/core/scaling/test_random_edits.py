@@ -112,3 +112,20 @@ def test_edits_leave_enough_serving_vms(first: int) -> None:
         victims = delete_batch(fleet, made)
         assert lost(fleet, seen, victims, {Answer.YES}) == "", seed
         assert lost(fleet, seen, victims, {Answer.YES, Answer.UNKNOWN}) == "", seed
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_joining_vm_outlasts_a_hung_creation(is_locked: bool) -> None:
+    """A stopped VM of a removed pool takes the place of a hung creation, and is not deleted while that deletion has to wait."""
+    hung = {**CREATING, "created_at": NOW - timedelta(minutes=50)}
+    evicted = {"priority": Priority.SPOT, "power_state": PowerState.DEALLOCATED}
+    states = [{"power_state": PowerState.STOPPED}, evicted, hung, *[{}] * 7]
+    members = [
+        replace(a_member(serial, "1", **state), pool="removed" if serial == 1 else "a")
+        for serial, state in enumerate(states, 1)
+    ]
+    fleet = a_fleet(pools=(a_pool(8, name="a", spot=Spot()),))
+    seen = observed(members, locks=[a_lock(members[2].name)] * is_locked)
+    made = plan(fleet, seen, Memory(), NOW)
+    assert guard.check(fleet, seen, made, NOW) == ()
+    assert set(made.victims) - {members[2].name} == {members[1].name}
