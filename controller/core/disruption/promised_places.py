@@ -236,23 +236,37 @@ def _offers(context: PlanningContext, pool: Pool) -> PoolOfferings:
 
 
 def with_replacing(
-    context: PlanningContext, decisions: Decisions, replacing: Mapping[str, Reason]
+    context: PlanningContext,
+    decisions: Decisions,
+    replacing: Mapping[str, Reason],
+    placed_again: Collection[Member] = (),
 ) -> Decisions:
-    """Return the decisions with the VMs that are being replaced, and with what follows for the places of new VMs."""
-    awaited, avoided = _awaited(context, replacing), _avoided_domains(context)
+    """Return the decisions with the VMs that are being replaced, and with what follows for the places of new VMs.
+
+    Successors that are ``placed_again`` count as not created yet.
+    """
+    awaited, avoided = _awaited(context, replacing, placed_again), _avoided_domains(context)
     return replace(decisions, replacing=replacing, awaited=awaited, avoided=avoided)
 
 
-def _awaited(context: PlanningContext, replacing: Mapping[str, Reason]) -> Awaited | None:
+def _awaited(
+    context: PlanningContext, replacing: Mapping[str, Reason], placed_again: Collection[Member]
+) -> Awaited | None:
     """Return the successors that are still to be created, if these VMs are being replaced; None if there are none."""
-    waiting = (
+    successors = _successors(context) if replacing else {}
+    waiting = [
         member
         for member in (context.by_phase.active if replacing else ())
-        if member.name in replacing and member.name not in _successors(context)
+        if member.name in replacing
+        if member.name not in successors or successors[member.name] in placed_again
         if is_bound(context, member, replacing[member.name])
-    )
+    ]
     origins = _count(context, waiting) + _vacancies(context)
-    return Awaited(_promises(context), _lasting(context), origins) if origins else None
+    if not origins:
+        return None
+    back = [member for member in waiting if member.name in successors]
+    undone = _count(context, (successors[member.name] for member in back))
+    return Awaited(_promises(context), _lasting(context) + _count(context, back) - undone, origins)
 
 
 @once_per_context

@@ -90,7 +90,8 @@ def _refusal(
     # Marked VMs without a successor stay in this trial, so their places are not free.
     marked = context.decisions.replacing
     replacing = {name: marked.get(name, reason) for name in (member.name, *leaving)}
-    decisions = promised_places.with_replacing(context, context.decisions, replacing)
+    creating = context.by_phase.creating
+    decisions = promised_places.with_replacing(context, context.decisions, replacing, creating)
     home = _home(context, member, reason)
     if home and context.fleet.identity:
         # A slot returns to its place whichever other slots are empty.

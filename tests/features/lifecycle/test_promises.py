@@ -695,7 +695,7 @@ def test_withdrawn_successor_ends_no_vacancy(promise: str) -> None:
     web.fill("1", "2", "3")
     web.until(lambda: web.sent("delete"))
     web.fill(zone, minutes=40)
-    web.until(lambda: vm(1) not in web.vms)
+    web.until(lambda: vm(1) not in web.vms and not (web.plan.deleting or web.plan.deletes))
     web.ask(vm(2))
     web.until(lambda: any(one.tags.get(tags.REPLACES) == vm(2) for one in web.vms.values()))
     web.hold(vm(2))
@@ -738,7 +738,7 @@ def test_voters_pass_the_cap_one_by_one() -> None:
     web.scenario(capacity=(CapacityLimit(0, zone="3"),))
     web.edit(update={"maxSurge": 3}, **pools(a=0, b=3))
     web.run(20)
-    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    assert sorted(web.vms[name].zone for name in web.serving) == ["1", "2", "3"]
     web.scenario(capacity=())
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}

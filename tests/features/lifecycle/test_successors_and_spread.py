@@ -61,9 +61,11 @@ def test_advice_names_the_full_zone() -> None:
     web.until(lambda: "1" not in web.zones)
 
 
-def test_full_zone_keeps_its_vm() -> None:
+@pytest.mark.parametrize("pass_seconds", [20, 60])
+def test_full_zone_keeps_its_vm(pass_seconds: int) -> None:
     """Despite ``maxUnavailable``, a VM whose successor Azure has refused does not go on account of the successor of another."""
     web = Web(update=quick(maxUnavailable=1, maxSurge=1))
+    web.pass_seconds = pass_seconds
     zone = str(web.vms[vm(2)].zone)
     web.fill(zone)
     web.edit(replicas=6)
