@@ -31,7 +31,7 @@ from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action, Share, UpdateStep
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -87,8 +87,12 @@ def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     kept = _reachable(context, pool) - others - allowed(context.fleet, pool, progress)
     if kept <= 0:
         return len(outdated)
-    # The VM of a surplus slot is not among those that the step leaves for later.
-    return max(0, sum(not has_surplus_slot(context.fleet, vm.instance) for vm in outdated) - kept)
+    return max(0, _count_places(context, outdated) - kept)
+
+
+def _count_places(context: PlanningContext, vms: Iterable[Member]) -> int:
+    """Count the VMs that are among the replicas of their pool. That of a surplus slot is not, however long it is kept."""
+    return sum(not has_surplus_slot(context.fleet, vm.instance) for vm in vms)
 
 
 def _reachable(context: PlanningContext, pool: Pool) -> int:
@@ -110,7 +114,7 @@ def _reachable(context: PlanningContext, pool: Pool) -> int:
 def _unknown(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Count the VMs with an unknown template, which are neither changed nor count as new."""
     known = (*members.outdated(context, pool, progress), *members.updated(context, pool, progress))
-    return len(members.active(context, pool)) - len(known)
+    return _count_places(context, members.active(context, pool)) - _count_places(context, known)
 
 
 def skipped(context: PlanningContext, pool: Pool, progress: Progress) -> dict[str, Blocked]:
@@ -193,17 +197,21 @@ def done(progress: Progress) -> Progress:
 
 def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Count the new VMs that a person has switched off. They prove nothing, so others take their places in a step."""
-    return sum(
-        disruption_blockers.is_off_on_purpose(context, one)
+    off = (
+        one
         for one in members.updated(context, pool, progress)
         if context.health[one.name] is not Answer.YES
+        if disruption_blockers.is_off_on_purpose(context, one)
     )
+    return _count_places(context, off)
 
 
 def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
+    names = skipped(context, pool, progress)
+    left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
     others = (
-        len(skipped(context, pool, progress))
+        _count_places(context, left_alone)
         + _unknown(context, pool, progress)
         + count_off(context, pool, progress)
     )

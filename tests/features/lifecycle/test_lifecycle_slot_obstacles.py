@@ -305,6 +305,7 @@ def test_locked_surplus_slot_stops_no_rollout() -> None:
     web.run(3)
     web.edit(template=with_disks(NEW))
     web.until(lambda: web.rollout.state == "Done", 60)
+    assert web.serving == {vm(4), vm(5), vm(6), vm(7)}
     assert web.images[NEW] == 3
 
 
