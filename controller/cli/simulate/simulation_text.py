@@ -81,7 +81,7 @@ def _final_state(history: FleetHistory, start: datetime) -> Iterator[str]:
         current, desired = (plan.observed, plan.desired) if plan else (0, 0)
         yield f"{current} of {counted(desired, 'VM')}"
     if plan and plan.undeleted_failures:
-        yield f"{len(plan.undeleted_failures)} more, which are replaced, are kept"
+        yield f"{len(plan.undeleted_failures)} more, which are off and replaced, are kept"
     if history.converged_since is not None:
         first = f", first at {_elapsed(start, history.first_converged_at)}"
         again = first if history.first_converged_at != history.converged_since else ""

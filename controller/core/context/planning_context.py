@@ -112,7 +112,7 @@ class Decisions:
     """What early phases of a plan decide, and later ones take as given.
 
     Attributes:
-        undeleted_failures: Failed VMs that hold no place in their pools, but cannot be deleted yet.
+        undeleted_failures: VMs that are off and replaced, but cannot be deleted yet.
         replacing: VMs in whose place others are created, with the reason.
         sources: What the new VMs of pools with a rollout are created from, by pool name.
         awaited: The successors whose places must keep the promises of the spec.

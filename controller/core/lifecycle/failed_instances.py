@@ -83,7 +83,7 @@ def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
                 replaced.append(member)
         elif refusal := _doubt(context, member) or gate.admit(proposal):
             is_off = is_surely_off(member.instance, context.now)
-            (replaced if is_off or _would_displace(context, member) else counted).append(member)
+            (replaced if is_off else counted).append(member)
             # It is replaced, so the fleet matches its spec without the deletion.
             draft.blocked.append(replace(refusal, instance=member.name, optional=is_off))
         else:
@@ -93,13 +93,6 @@ def plan_removal(context: PlanningContext, draft: PlanDraft) -> None:
     gate.delete(admitted)
     draft.active = sorted((*context.by_phase.active, *counted), key=lambda vm: vm.name)
     draft.decisions = replace(draft.decisions, undeleted_failures=(*replaced, *held))
-
-
-def _would_displace(context: PlanningContext, member: Member) -> bool:
-    """Whether the pool of a protected VM is full without it. If it counted, a scale-in would delete another VM in its stead."""
-    pool = context.pools[member.name]
-    is_full = len(context.members_of(pool, context.by_phase.active)) >= pool.count
-    return is_full and not context.blockers.may_delete(member.name)
 
 
 def _has_room(context: PlanningContext, member: Member, counted: Sequence[Member]) -> bool:

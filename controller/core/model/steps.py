@@ -345,7 +345,7 @@ class Plan:
         undecided: Spot VMs that are being deallocated or changed. The next pass decides whether they were evicted.
         set_up: New value of the scale set's tag ``evenkeel-set-up``; empty if it stays as it is.
         approved: New value of the scale set's tag ``evenkeel-approved``; empty if it stays as it is.
-        undeleted_failures: Failed VMs that hold no place in their pools, but could not be deleted yet.
+        undeleted_failures: VMs that are off and replaced, but could not be deleted yet.
         scaled_in: New value of the scale set's tag ``evenkeel-scaled-in``; empty if it stays as it is.
         hash: Identifies the steps and the facts they depend on.
         later: Creations and deletions of later passes, as far as they were forecast.

@@ -15,11 +15,12 @@ from dataclasses import dataclass
 from itertools import accumulate
 from typing import TYPE_CHECKING, Protocol
 
-from controller.core.model.availability import depends_on_unknown_power
+from controller.core.model.availability import FAILED_OR_EVICTED, classify, depends_on_unknown_power
 from controller.core.model.reasons import SELF_ENDING, Blocked, Prevented
 from controller.core.placement import spread
 from controller.core.placement.spread import Cell, DeletePreference, cell_of
 from controller.core.protection.deletion_blockers import DeletionBlocker
+from controller.core.protection.disruption_blockers import LASTING
 from controller.core.scaling import size_shares
 from controller.core.scaling.victim_order import (
     Tier,
@@ -146,18 +147,24 @@ def _deletions_left(
     """Return how many VMs may be deleted now, if ``units`` are to be deleted in the end.
 
     A kept VM counts as deleted if an earlier delete request for it may still take effect, if it is named in
-    ``scaleIn.remove``, or if it does not serve and only awaits the end of other work: no other VM is deleted in its place.
+    ``scaleIn.remove``, or if it is broken and its deletion is only delayed: no other VM is deleted in its place.
     """
     unanswered = sum(name in kept for name in selection.unanswered)
     named = [one.name for one in selection.members if is_named(selection, one.name)]
     deletable = sum(name not in kept for name in named)
     broken = sum(
-        preference_of(selection, selection.by_name[name]).tier in {Tier.FAILED, Tier.NOT_SERVING}
-        for name, blocker in kept.items()
-        if blocker.reason is Prevented.IN_PROGRESS
+        _is_delayed(selection, selection.by_name[name], blocker) for name, blocker in kept.items()
     )
     left = max(0, units - unanswered)
     return min(left, deletable) + max(0, left - len(named) - broken)
+
+
+def _is_delayed(selection: VictimSelection, member: Member, blocker: DeletionBlocker) -> bool:
+    """Whether a VM does not serve and only awaits the end of other work, or is a failed creation that goes when its protection ends."""
+    if blocker.reason is Prevented.IN_PROGRESS:
+        return preference_of(selection, member).tier in {Tier.FAILED, Tier.NOT_SERVING}
+    is_protected = blocker.reason in LASTING and not is_named(selection, member.name)
+    return is_protected and classify(member.instance, selection.now) in FAILED_OR_EVICTED
 
 
 def _not_awaited(

@@ -72,7 +72,7 @@ def test_blocked_changes_are_shown_once(shell: Shell) -> None:
     ran = shell.run("simulate", path, "--scenario", scenario, "--hours", "2")
     assert ran.code == 0, ran.err
     text = ran.out
-    assert "web: 6 of 6 VMs; 6 more, which are replaced, are kept" in " ".join(text.split())
+    assert "web: 6 of 6 VMs; 6 more, which are off and replaced, are kept" in " ".join(text.split())
     assert text.count("Held") == 1
 
 

@@ -9,10 +9,19 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
-from providers.base import Health, PowerOperation, TagChange
+from providers.base import Health, LockLevel, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.records import Problem
-from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit, Cure
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+    CreationFault,
+    CreationOutcome,
+    Cure,
+    LockFault,
+)
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import TangledFleet, set_health
@@ -636,3 +645,15 @@ def test_broken_surplus_is_no_substitute(age: int) -> None:
     web.edit(replicas=3)
     web.run(20)
     assert (web.names("delete"), web.serving) == ([vm(4), vm(2)], {vm(1), vm(3), vm(5)})
+
+
+def test_locked_hung_successor_gets_no_other() -> None:
+    """A successor whose creation hangs under a lock still uses the surge, and the replacement ends when the lock is gone."""
+    web = RunningFleet(update=quick(maxSurge=1))
+    lock = LockFault(LockLevel.CAN_NOT_DELETE, instance=vm(4), at=600, until=3600)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK),), locks=(lock,))
+    web.ask(vm(1))
+    web.run(45)
+    assert (web.names("create", "delete"), web.stalled) == ([vm(4)], "Locked")
+    web.converge()
+    assert web.serving == {vm(2), vm(3), vm(5)}
