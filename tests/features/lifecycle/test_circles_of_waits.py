@@ -657,3 +657,19 @@ def test_locked_hung_successor_gets_no_other() -> None:
     assert (web.names("create", "delete"), web.stalled) == ([vm(4)], "Locked")
     web.converge()
     assert web.serving == {vm(2), vm(3), vm(5)}
+
+
+def test_broken_surplus_lowers_no_floor() -> None:
+    """While a scale-in can delete neither the unhealthy VM nor the one that the spec names, no VM goes without a successor."""
+    web = RunningFleet(replicas=4, update=quick(), placement={"zones": ["1"]})
+    web.skip(A_DAY)
+    web.region.make_unhealthy(vm(4))
+    web.run(30)
+    web.ask(vm(2))
+    web.one_pass()
+    web.edit(replicas=3, scaleIn={"remove": [vm(1)]})
+    web.run(40)
+    assert (len(web.serving), web.stalled) == (3, "InstancesUnhealthy")
+    web.edit(scaleIn=None)
+    web.converge()
+    assert web.serving == {vm(1), vm(3), vm(5)}
