@@ -30,7 +30,7 @@ _WINDOWS = """{os: Windows, image: {publisher: MicrosoftWindowsServer, offer: Wi
     network: {subnet: /subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/net/providers/\
 Microsoft.Network/virtualNetworks/v/subnets/s, outbound: natGateway}}"""
 SPEED = 200.0
-"""Speed of the region's clock, so that a VM is created before the command ends."""
+"""Speed of the region's clock, so that a command does not wait long for a VM."""
 
 
 @dataclass
@@ -185,7 +185,7 @@ def test_passes_install_extensions(shell: Shell, arm: Arm) -> None:
 
 def test_locked_vms_are_kept(shell: Shell, arm: Arm) -> None:
     """A scale-in deletes other VMs than the locked ones, in one batch."""
-    assert shell.run("reconcile", shell.spec(), *arm.options()).code == 0
+    assert shell.run("reconcile", shell.spec(), "--until-converged", *arm.options()).code == 0
     for name in ("web-000001", "web-000002", "web-000003"):
         arm.emulator.region.add_lock(LockLevel.CAN_NOT_DELETE, REF.instance_id(name))
     assert shell.run("reconcile", shell.spec(replicas=3), *arm.options()).code == 0
