@@ -185,7 +185,8 @@ def test_passes_install_extensions(shell: Shell, arm: Arm) -> None:
 
 def test_locked_vms_are_kept(shell: Shell, arm: Arm) -> None:
     """A scale-in deletes other VMs than the locked ones, in one batch."""
-    assert shell.run("reconcile", shell.spec(), "--until-converged", *arm.options()).code == 0
+    assert shell.run("reconcile", shell.spec(), *arm.options()).code == 0
+    arm.emulator.region.clock.advance(120)
     for name in ("web-000001", "web-000002", "web-000003"):
         arm.emulator.region.add_lock(LockLevel.CAN_NOT_DELETE, REF.instance_id(name))
     assert shell.run("reconcile", shell.spec(replicas=3), *arm.options()).code == 0
