@@ -58,13 +58,11 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     started = Counter(pool.name for vm in draft.started if (pool := context.pool_of(vm)))
     # Room that is being made ends the lack by itself.
     uncreated = Counter[str]() if draft.giving_way else wanted - sizes - started
-    placed = _with_own_place(context, draft)
-    missing = (vm for vm in placed if context.serving[vm.name] is not Answer.YES)
-    lasting = {member.name for member in missing if _is_lasting(context, member, uncreated)}
-    surplus = (
-        Counter(context.pools[vm.name].name for vm in placed if vm.name not in context.lost)
-        - wanted
-    )
+    lasting = {
+        member.name
+        for member in _wanted_but_missing(context, draft)
+        if _is_lasting(context, member, uncreated)
+    }
     return replace(
         ledger,
         context=context,
@@ -72,7 +70,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
-        lasting=_count(context, _beyond(context, surplus, lasting)),
+        lasting=_count(context, lasting),
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_place=partial(promised_places.obstacle_to_deletion, context),
@@ -143,21 +141,12 @@ def _count(context: PlanningContext, names: Collection[str]) -> Counter[tuple[st
     )
 
 
-def _with_own_place(context: PlanningContext, draft: PlanDraft) -> list[Member]:
-    """Return the VMs whose absence can lower the floor: a substitute is not one of the wanted VMs. Empty while all serve."""
-    if all(context.serving[vm.name] is Answer.YES for vm in draft.remaining):
-        return []
-    counted = [vm for vm in draft.remaining if vm.name not in context.lost]
+def _wanted_but_missing(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    """Return the VMs that may not serve. A substitute is not one of the wanted VMs, so the floor is no lower without it."""
+    missing = [vm for vm in draft.remaining if context.serving[vm.name] is not Answer.YES]
+    counted = [vm for vm in draft.remaining if vm.name not in context.lost] if missing else []
     additional = {*context.decisions.replacing, *substitutes.find_doubles(context, counted)}
-    return [vm for vm in draft.remaining if vm.name not in additional]
-
-
-def _beyond(context: PlanningContext, surplus: Counter[str], missing: Collection[str]) -> list[str]:
-    """Leave out as many missing VMs as their pools have too many. Otherwise a VM could go without a successor beside them."""
-    by_pool: dict[str, list[str]] = {}
-    for name in sorted(missing, key=lambda name: (context.serving[name] is not Answer.NO, name)):
-        by_pool.setdefault(context.pools[name].name, []).append(name)
-    return [name for pool, names in by_pool.items() for name in names[surplus[pool] :]]
+    return [vm for vm in missing if vm.name not in additional]
 
 
 def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:

@@ -659,17 +659,17 @@ def test_locked_hung_successor_gets_no_other() -> None:
     assert web.serving == {vm(2), vm(3), vm(5)}
 
 
-def test_broken_surplus_lowers_no_floor() -> None:
-    """While a scale-in can delete neither the unhealthy VM nor the one that the spec names, no VM goes without a successor."""
-    web = RunningFleet(replicas=4, update=quick(), placement={"zones": ["1"]})
+@pytest.mark.parametrize("seconds", [20, 60])
+def test_scale_in_and_replacement_never_alternate(seconds: int) -> None:
+    """If the floor can spare one VM, a scale-in and a replacement do not begin and withdraw their drains for ever."""
+    web = RunningFleet(replicas=5, update=quick(), drain=DRAIN, placement={"zones": ["1"]})
+    web.pass_seconds = seconds
     web.skip(A_DAY)
-    web.region.make_unhealthy(vm(4))
+    web.region.make_unhealthy(vm(1))
+    web.hold(vm(1))
     web.run(30)
-    web.ask(vm(2))
+    web.ask(vm(5))
     web.one_pass()
-    web.edit(replicas=3, scaleIn={"remove": [vm(1)]})
-    web.run(40)
-    assert (len(web.serving), web.stalled) == (3, "InstancesUnhealthy")
-    web.edit(scaleIn=None)
-    web.converge()
-    assert web.serving == {vm(1), vm(3), vm(5)}
+    web.edit(replicas=3)
+    web.run(20)
+    assert (web.names("delete"), len(web.serving), web.stalled) == ([vm(5)], 3, "Held")
