@@ -254,10 +254,12 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     kept |= _undeletable(context, fleet, names)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     # The same holds for a VM that is replaced or restarted while only lower demand has shrunk its pool: demand may return.
+    # A VM that was created for it has that part already.
     in_shrunk_pools = (
         name
         for name in context.decisions.replacing
         if places_of(context.pools[name]) > context.pools[name].count
+        if all(_doubles(context).get(other) != name for other in names)
     )
     apart = Counter(
         fleet.actual[name].pool for name in {*context.lost, *in_shrunk_pools}.difference(names)

@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
+from controller.core.cost.record import parse_record
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
-from providers.operations import TagChange
+from providers.operations import SingleDelete, TagChange
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit
 from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, PricedFleet
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
@@ -240,6 +241,27 @@ def test_surplus_substitute_frees_no_money() -> None:
     web.scale(None)
     web.run(30)
     assert (web.names("restart"), web.serving_by_pool()["b"]) == ([vm(1)], 1)
+
+
+def test_substitute_keeps_no_second_part() -> None:
+    """A VM and the substitute that was created for it have one part, so another pool gets the part of a deleted VM."""
+    spec = pools(a=3, b=1)
+    del spec["pools"][0]["replicas"]
+    spec["pools"][0]["autoscale"] = autoscale(most=3, stabilizationMinutes=1, warm={"members": 1})
+    web = ScalingFleet(3, **spec, drain={"timeoutMinutes": 60}, update=quick(maxSurge=1))
+    web.services, web.missing = replace(web.services, prices=PRICES), 2
+    web.edit(limits={"maxHourlyCost": 4})
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("drain"))
+    web.needs = 2
+    web.until(lambda: web.plan.desired == 3, 30)
+    web.by_hand(vm(2), SingleDelete())
+    web.run(3)
+    spec["pools"][1]["replicas"] = 2
+    web.edit(**spec)
+    web.run(5)
+    assert parse_record(web.tags[tags.COST]).total() == 4
+    assert web.serving_by_pool()["b"] == 2
 
 
 def test_last_surplus_vm_frees_its_money() -> None:
