@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import hook_answers, memory_updates
+from controller.core.guard.quorum import unconfirmed
 from controller.core.model.existing_set import as_it_exists
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
@@ -230,6 +231,8 @@ async def apply_plan(
     context = PassContext(provider, clock, services, others=None)
     report = replace(planned, dry_run=False)
     report = await attempt(_call_hooks(context, fleet, report), report, clock)
+    if _lacks_votes(report):
+        report = await attempt(_call_hooks(context, fleet, report), report, clock)
     if report.plan is None or report.observed is None or report.error or report.incident:
         return report
     observed, confirmed = report.observed, report.plan
@@ -243,6 +246,13 @@ async def apply_plan(
         return await attempt(_execute(work, report), report, clock)
 
     return await record_pass(fleet, report, provider, clock, wrap_provider, change)
+
+
+def _lacks_votes(report: PassReport) -> bool:
+    """Whether no voter was asked, as when only the read that confirms a deletion has shown that one runs."""
+    if report.plan is None or report.observed is None or report.error or report.incident:
+        return False
+    return bool(unconfirmed(report.plan, report.memory, report.observed.observed_at))
 
 
 async def _call_hooks(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -15,7 +16,8 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Action
-from providers.base import SingleDelete
+from providers.base import OrphanQuery, PowerState, ScaleSetRef, ScaleSetSnapshot, SingleDelete
+from providers.middleware import Middleware
 from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
@@ -118,6 +120,32 @@ def test_voters_join_one_at_a_time() -> None:
         web.by_hand(vm(serial), SingleDelete())
     web.run(5)
     assert len(web.vms) == 5
+
+
+class _ListShowsStarting(Middleware):
+    """Lists are behind: only a read by name shows that a VM runs."""
+
+    async def observe(
+        self,
+        ref: ScaleSetRef,
+        names: Sequence[str] | None = None,
+        leftovers: OrphanQuery | None = None,
+    ) -> ScaleSetSnapshot:
+        found = await super().observe(ref, names, leftovers)
+        starting = (replace(one, power_state=PowerState.STARTING) for one in found.instances)
+        return found if names else replace(found, instances=tuple(starting))
+
+
+def test_late_seen_voter_is_asked() -> None:
+    """If the last voter is seen running only just before its deletion, the hook is asked in that pass, and the guard accepts it."""
+    web, _ = group(replicas=1, drain={"timeoutMinutes": 30, "hooks": ["node"]})
+    web.hooks.scripts["node"] = HookResult.PENDING
+    web.edit(replicas=0)
+    web.run(5)
+    web.provider = _ListShowsStarting(web.provider)
+    web.hooks.scripts["node"] = HookResult.DONE
+    web.run(1)
+    assert web.names("delete") == [vm(1)]
 
 
 def test_only_present_answers_count() -> None:
