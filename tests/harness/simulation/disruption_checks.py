@@ -131,6 +131,7 @@ class DisruptionChecker(InvariantChecker):
         self.images_not_tried: set[tuple[str, str]] = set()
         self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
+        self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
@@ -292,7 +293,8 @@ class DisruptionChecker(InvariantChecker):
         """Return the VMs that are gone after an eviction notice, or without a request. Their successors go wherever there is room."""
         noticed = {name for name, _ in self.world.notices.sent}
         lost = noticed | (self.began_to_work.keys() - self.deletions_requested)
-        return {name for name in lost - now.vms.keys() if name.startswith(f"{fleet.ref.name}-")}
+        gone = (lost - now.vms.keys()) | self._lost_under_reused_name
+        return {name for name in gone if name.startswith(f"{fleet.ref.name}-")}
 
     def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
         """Return the fleet before the faults, if since then only lost VMs and those that work were replaced, and it has as many again.
@@ -574,6 +576,8 @@ class DisruptionChecker(InvariantChecker):
 
     def _forget_earlier_vm(self, name: str) -> None:
         """Names are used again after a scale set or its tags were lost. A new VM has nothing of the one that had its name."""
+        if name in self.began_to_work and name not in self.deletions_requested:
+            self._lost_under_reused_name.add(name)
         self.world.hooks.forget(name)
         for names in (self.world.workload.busy, self.disrupted, self.deletions_requested):
             names.discard(name)
