@@ -255,11 +255,11 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     # The same holds for a VM that is replaced or restarted while only lower demand has shrunk its pool: demand may return.
     # A VM that was created for it has that part already.
+    doubled = set(map(_doubles(context).get, names))
     in_shrunk_pools = (
         name
-        for name in context.decisions.replacing
+        for name in context.decisions.replacing.keys() - doubled
         if places_of(context.pools[name]) > context.pools[name].count
-        if all(_doubles(context).get(other) != name for other in names)
     )
     apart = Counter(
         fleet.actual[name].pool for name in {*context.lost, *in_shrunk_pools}.difference(names)
