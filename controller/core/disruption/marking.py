@@ -157,7 +157,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         for one in selection.active
         if needs_substitute(context, one.candidate.reason, one.record.action)
     ]
-    leaving = _unfit_victims(context) | (_broken_surplus(context, works) & surplus)
+    leaving = _unfit_victims(context) | (_broken_leftovers(context, works) & surplus)
     surplus -= leaving
     room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})
     room[None] = fleet_budget(fleet).surge
@@ -170,7 +170,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             surplus[pool] -= 1
             room.subtract(() if is_extra else (pool, None))
             # A VM that an edit has made surplus is no surge while another pool lacks one. It waits for the work there.
-            if lacking and not is_extra and _shrinks_by(context, pool):
+            if lacking and not is_extra and _is_shrinking(context, pool):
                 lacking, room[None] = lacking - 1, room[None] + 1
         elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
             others.append(work)
@@ -188,10 +188,10 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     return found | _taking_over(context, surplus)
 
 
-def _shrinks_by(context: PlanningContext, name: str) -> int:
-    """Count the VMs that a pool has too many even without successors and substitutes."""
+def _is_shrinking(context: PlanningContext, name: str) -> bool:
+    """Whether a pool has too many VMs even without successors and substitutes."""
     members = [vm for vm in context.by_phase.active if context.pools[vm.name].name == name]
-    return max(0, context.surplus()[name] - len(find_doubles(context, members)))
+    return context.surplus()[name] > len(find_doubles(context, members))
 
 
 def _surge(context: PlanningContext, pool: Pool) -> int:
@@ -219,23 +219,21 @@ def _unfit_victims(context: PlanningContext) -> Counter[str]:
     )
 
 
-def _broken_surplus(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
-    """Count the unhealthy VMs that a scale-in deletes: for a lower count, or as the successors of VMs that stay.
+def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Counter[str]:
+    """Count the unhealthy successors of VMs that stay. Work that took one for its substitute would wait until it is repaired.
 
-    Work that took one for its substitute would wait until it is repaired, or leave one serving VM less.
     A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
     """
     staying = context.pools.keys() - {work.member.name for work in works}
     down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
     taken = {context.pools[name].name for name in down}
-    leftovers, others = Counter[str](), Counter[str]()
-    for vm in context.by_phase.unhealthy:
-        pool, original = context.pools[vm.name].name, vm.instance.tags.get(REPLACES)
-        is_broken = context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
-        if is_broken and vm.name in staying and pool not in taken:
-            leftovers[pool] += original in staying
-            others[pool] += original not in context.pools
-    return leftovers + (others & Counter({pool: _shrinks_by(context, pool) for pool in others}))
+    return Counter(
+        context.pools[vm.name].name
+        for vm in context.by_phase.unhealthy
+        if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
+        if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
+        if context.pools[vm.name].name not in taken
+    )
 
 
 def _leftovers(context: PlanningContext, replaced: Collection[str]) -> Counter[str]:

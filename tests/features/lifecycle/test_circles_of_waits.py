@@ -632,21 +632,6 @@ def test_broken_surge_lowers_no_floor() -> None:
     assert web.names("drain") == [vm(5)]
 
 
-@pytest.mark.parametrize("age", [0, A_DAY])
-def test_broken_surplus_is_no_substitute(age: int) -> None:
-    """If the count falls just after a VM was marked, the scale-in deletes the unhealthy VM, and the marked one gets a successor."""
-    web = RunningFleet(replicas=4, update=quick(), placement={"zones": ["1"]})
-    web.skip(age)
-    web.missing = 1
-    web.region.make_unhealthy(vm(4))
-    web.run(30)
-    web.ask(vm(2))
-    web.one_pass()
-    web.edit(replicas=3)
-    web.run(20)
-    assert (web.names("delete"), web.serving) == ([vm(4), vm(2)], {vm(1), vm(3), vm(5)})
-
-
 def test_locked_hung_successor_gets_no_other() -> None:
     """A successor whose creation hangs under a lock still uses the surge, and the replacement ends when the lock is gone."""
     web = RunningFleet(update=quick(maxSurge=1))
