@@ -264,9 +264,11 @@ def _awaited(
     origins = _count(context, waiting) + _vacancies(context)
     if not origins:
         return None
-    back = [member for member in waiting if member.name in successors]
-    undone = _count(context, (successors[member.name] for member in back))
-    return Awaited(_promises(context), _lasting(context) + _count(context, back) - undone, origins)
+    # A VM whose successor is placed again counts in its own place, and that successor nowhere.
+    originals = [member for member in waiting if member.name in successors]
+    unplaced = _count(context, (successors[member.name] for member in originals))
+    counts = _lasting(context) + _count(context, originals) - unplaced
+    return Awaited(_promises(context), counts, origins)
 
 
 @once_per_context
