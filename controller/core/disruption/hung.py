@@ -13,13 +13,15 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import repair
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.pace import read_pace
-from controller.core.model.availability import Answer
+from controller.core.model.availability import Answer, Phase
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.serials import number_of
 from controller.core.protection import suspension
 from controller.spec.values import Action, Process
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.hooks import HookAnswer
     from controller.core.model.observed import Member
@@ -38,6 +40,12 @@ def hung_vms(context: PlanningContext) -> frozenset[str]:
     due = (found.member for found in repair.find_unhealthy(context) if found.effect is Effect.NONE)
     down = (member for member in due if context.health[member.name] is Answer.NO)
     return frozenset(member.name for member in down if not _may_be_due_to_hook(context, member))
+
+
+def drain_start(context: PlanningContext, member: Member) -> datetime:
+    """Return the start to record for a drain that begins now. It is late enough to show that an unhealthy VM failed before."""
+    is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
+    return max(context.now, context.since(member) + _BEFORE) if is_unhealthy else context.now
 
 
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:

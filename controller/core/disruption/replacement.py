@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import actions, drain, marking
 from controller.core.disruption.candidate import Effect
+from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
 from controller.core.disruption.remaining_budget import NO_LOCKS
@@ -149,13 +150,15 @@ class _Advancer:
         elif not is_drained:
             self._outcomes.restore(one, record, Stage.MARKED, obstacle)
         elif record.drained_at is None:
-            self._outcomes.add(
-                one, record.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits
-            )
+            self._begin_drain(one, record)
         else:
             record, state = drain.draining(context, one, record)
             self._outcomes.carry_out(one, state)
             self._outcomes.add(one, record, Stage.DRAINING, state.waits or obstacle)
+
+    def _begin_drain(self, one: Candidate, record: DisruptionRecord) -> None:
+        begun = record.draining(drain_start(self._context, one.member))
+        self._outcomes.add(one, begun, Stage.DRAINING, drain.BEGINNING.waits)
 
     def _is_last(self, member: Member) -> bool:
         """Whether no other VM of its pool serves. The ledger also counts drained ones, which may take long to come back."""
@@ -190,7 +193,7 @@ class _Advancer:
             record.action is not Action.START and drain.is_needed(context, one.member)
         )
         if is_drained and record.drained_at is None:
-            outcomes.add(one, record.draining(context.now), Stage.DRAINING, drain.BEGINNING.waits)
+            self._begin_drain(one, record)
             return
         is_healthy = context.health[one.member.name] is Answer.YES
         needed_back = self._needed_back if is_drained and is_healthy else None

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import drain, marking, remaining_budget
 from controller.core.disruption.candidate import Candidate
 from controller.core.disruption.disruption_records import DisruptionRecord, key_of
+from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.work import is_committed
 from controller.core.gate.steps import instead_of_deletion
@@ -125,7 +126,10 @@ class _Drainer:
                 self._keep_request(one, before, obstacle)
             return False
         record = before or DisruptionRecord(key_of(member), None)
-        record, state = record.for_scale_in().draining(context.now), drain.BEGINNING
+        record, state = (
+            record.for_scale_in().draining(drain_start(context, member)),
+            drain.BEGINNING,
+        )
         if before and before.drained_at and before.reason is Reason.SCALE_IN:
             record, state = drain.draining(context, one, record)
         outcomes.carry_out(one, state)

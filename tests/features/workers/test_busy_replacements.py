@@ -143,6 +143,18 @@ def test_rollout_and_an_unhealthy_vm() -> None:
     web.until(lambda: web.sent("delete"), minutes=5)
 
 
+def test_vm_that_fails_just_before_drain() -> None:
+    """A VM that was seen to fail seconds before its drain began is as broken as any other, so it needs no value."""
+    web = busy(update=quick(maxSurge=0, maxUnavailable=1))
+    web.skip(61.1 - web.minute % 1)
+    web.pass_seconds = 5
+    web.region.make_unhealthy(vm(1))
+    web.jobs[vm(1)], web.given_up = None, {vm(1)}
+    web.edit(image=NEW)
+    web.until(lambda: web.sent("delete"), minutes=10)
+    assert web.names("delete") == [vm(1)]
+
+
 def test_vm_that_fails_while_it_is_closed() -> None:
     """A hook may make the probe fail, so a requested replacement goes on only if a metric that works lacks the VM."""
     web = busy(drain={"hooks": ["runner"], "timeoutMinutes": 2})
