@@ -74,6 +74,7 @@ def _refusal(
     pool = context.pools[member.name]
     # A creation may still be refused, so such a VM is placed again.
     removed = {member.name, *leaving, *(vm.name for vm in context.by_phase.creating)}
+    removed |= _broken_and_marked(context)
     # The successor of another VM is not this one's: that VM goes too.
     removed |= promised_places.succeeded_by_others(context, removed)
     absent = removed | context.lost
@@ -103,6 +104,15 @@ def _refusal(
         version = target if other is pool else _target(context, other)
         trial.create(other, version, lacking[other.name])
     return next(iter(trial.create(pool, target, 1, home)), None)
+
+
+def _broken_and_marked(context: PlanningContext) -> set[str]:
+    """Return the VMs that are down and being replaced. They go whatever the trial finds, so none is the successor of another."""
+    return {
+        name
+        for name, record in context.disruption_records.items()
+        if record.asks_for_successor and context.health.get(name) is Answer.NO
+    }
 
 
 def _home(context: PlanningContext, member: Member, reason: Reason) -> str | None:

@@ -99,6 +99,23 @@ def test_unhealthy_vms_wait_for_successors() -> None:
     assert (len(web.vms), web.stalled) == (5, "Quota")
 
 
+def test_broken_vm_is_no_successor() -> None:
+    """After the count fell, a VM that works is not deleted for a size without quota as if a broken one, which goes too, stayed."""
+    update = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(replicas=4, update=update, drain={"timeoutMinutes": 8})
+    web.scenario(quotas={"standardDASv5Family": 0})
+    web.skip(1500)
+    web.missing = 2
+    web.edit(NEW)
+    web.until(lambda: web.sent("drain"))
+    web.edit(replicas=3)
+    web.run(3)
+    web.region.make_unhealthy(min(web.serving))
+    web.edit(sizes=["Standard_D2as_v5"])
+    web.run(60)
+    assert len(web.serving) == 3
+
+
 def _rolling_beside(**second: Any) -> RunningFleet:
     """Return a fleet, more than a day old, whose first pool has the only additional VM."""
     web = RunningFleet(**_with_first_pool(OLD, **second), update=quick(maxSurge=1), repair=REPAIR)
