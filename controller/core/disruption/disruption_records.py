@@ -165,6 +165,11 @@ class DisruptionRecord:
         return self.reason is Reason.ASKED and is_lasting
 
     @property
+    def is_claimed_by_person(self) -> bool:
+        """Whether a person's drain or request is left of it if its scale-in is withdrawn."""
+        return self.stays_drained or self.deferred is not None
+
+    @property
     def serves_if_needed(self) -> bool:
         """Whether the VM is drained for a scale-in, or is on its way back into service with nothing to do before."""
         return self.reason in {Reason.SCALE_IN, Reason.DRAIN_ENDED} or (

@@ -206,16 +206,17 @@ def _surge(context: PlanningContext, pool: Pool) -> int:
 
 
 def _unfit_victims(context: PlanningContext) -> Counter[str]:
-    """Count the VMs of each pool that a scale-in drains, and that would not serve again: broken, or drained by a person.
+    """Count the VMs of each pool that a scale-in drains, and that would not just serve again: broken, or taken by a person.
 
-    None becomes a substitute. Work on a broken one would take the place of the VM that it stands in for, and make it surplus again.
+    None becomes a substitute. Work on one would take the place of the VM that it stands in for, and make it surplus again.
     """
     marked = context.marked_for_scale_in
     victims = [vm.name for vm in context.by_phase.active if vm.name in marked] if marked else []
     return Counter(
         context.pools[name].name
         for name in victims
-        if context.health[name] is Answer.NO or context.disruption_records[name].stays_drained
+        if context.health[name] is Answer.NO
+        or context.disruption_records[name].is_claimed_by_person
     )
 
 

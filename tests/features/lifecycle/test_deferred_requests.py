@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controller.spec.values import Action
-from tests.harness.running_fleet import RunningFleet, vm
+from tests.harness.running_fleet import RunningFleet, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -47,3 +47,12 @@ def test_scale_in_ends_the_request() -> None:
     web = _taken_over(Action.REPLACE)
     web.converge()
     assert (web.names("create"), web.names("delete")) == ([], [vm(3)])
+
+
+def test_requested_vm_is_no_substitute() -> None:
+    """An operation does not win back the VM of a scale-in, whose request would displace the operation and so renew the scale-in."""
+    web = _taken_over(Action.RESTART)
+    restart = {"id": "kernel", "do": "Restart", "members": "all"}
+    web.edit(operations=[restart], update=quick(maxSurge=1), scaleIn=None)
+    web.converge()
+    assert web.kinds(vm(3)) == ["drain", "delete"]
