@@ -231,7 +231,7 @@ class _Advancer:
         why = one.why + (f"; {successor} replaces it" if successor else "")
         why += slot_words(self._context.fleet, one.member.instance)
         # The limits on inferred deletions count in the pass that deletes, however many passes the drain took.
-        kind = Kind.INFERRED if one.reason is Reason.UNHEALTHY else Kind.DECIDED
+        kind = Kind.INFERRED | Kind.SYMPTOM if one.reason is Reason.UNHEALTHY else Kind.DECIDED
         deletion = Proposal(one.member, kind, one.reason, why)
         if limit := self.gate.admit(deletion):
             outcomes.add(one, work.record, Stage.MARKED, limit)

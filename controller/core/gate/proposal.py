@@ -22,6 +22,8 @@ class Kind(Flag):
     """The spec wants no service from the VM: it has failed, is evicted, warm or in quarantine, or its fleet is deleted."""
     INFERRED = auto()
     """The VM is deleted because of its state, and not for a number or name in the spec."""
+    SYMPTOM = auto()
+    """That state may have a cause outside the VM, which may hold something worth keeping."""
     SCALE_IN = auto()
     """Its pool has too many VMs."""
     POOL_REMOVAL = auto()

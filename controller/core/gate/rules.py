@@ -27,7 +27,6 @@ from controller.core.protection import disruption_blockers, limits
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.protection.creation_stop import incomplete_template
 from controller.core.stateful.names import has_surplus_slot
-from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -137,16 +136,11 @@ def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return failed_deletions.blocker(ledger.context, name) if proposal.deletes else None
 
 
-def _meltdown(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it.
-
-    A creation that has never started loses nothing, and may hold the place that a corrected template needs.
-    """
+def _meltdown(ledger: Ledger, _: Proposal) -> Blocked | None:
+    """If many VMs are unhealthy, the cause is not a single VM, and the state of none is a reason to delete it."""
     context = ledger.context
-    is_creating = proposal.member.instance.power_state is PowerState.CREATING
-    never_started = is_creating and proposal.reason is Reason.FAILED_CREATE
     is_overridden = limits.overridden(context.fleet.limits, "meltdown", context.now)
-    if is_overridden or never_started or not limits.is_meltdown(context.fleet, context.by_phase):
+    if is_overridden or not limits.is_meltdown(context.fleet, context.by_phase):
         return None
     return Blocked(Prevented.MELTDOWN, limits.meltdown_note(context))
 
@@ -336,7 +330,7 @@ RULES = (
     Rule(_no_place_for_removed_pool, WORK),
     Rule(_successor_is_described, Kind.CLEAN_UP | WORK),
     Rule(_failed_recently, Kind.CLEAN_UP),
-    Rule(_meltdown, Kind.INFERRED),
+    Rule(_meltdown, Kind.SYMPTOM),
     Rule(_max_delete, Kind.INFERRED),
     # What the fleet must keep. These are asked again in each pass of a drain.
     Rule(_floor, Kind.SCALE_IN | WORK),

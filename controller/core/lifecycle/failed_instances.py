@@ -36,6 +36,8 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Tag
 from controller.core.model.tags import HOLD
 from controller.core.protection.locks import read_only_lock
+from controller.core.rollout import advance, members
+from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
 from controller.spec.values import Action
 from providers.base import PowerOperation, PowerState, ProvisioningState
@@ -227,7 +229,7 @@ def _end_of_new_hold(now: datetime) -> datetime:
     return (now + HOLD_AFTER_SWITCH_OFF).replace(minute=0, second=0, microsecond=0)
 
 
-def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]:
+def _holds(context: PlanningContext, evicted: Iterable[Member]) -> Iterator[Tag]:
     until = _end_of_new_hold(context.now)
     value = f"owner={_HOLDER};until={until.isoformat()};reason=all VMs were deallocated at once"
     then = "and replaced, or started if there is no room; if it is started again, its replacement is deleted"
@@ -235,14 +237,29 @@ def _holds(context: PlanningContext, members: Iterable[Member]) -> Iterator[Tag]
         value += ", and its slot waits: start or delete it"
         then = "and its slot gets no other VM before; start it, or delete it with `az vm delete`"
     why = f"all VMs of the fleet were deallocated at once, maybe by a person: it is kept until {until:%Y-%m-%d %H:%M} UTC, {then}"
-    for member in members:
+    for member in evicted:
         yield Tag(member.name, {HOLD: value}, Reason.ALL_STOPPED, why)
 
 
 def _proposal(context: PlanningContext, failed_member: Member) -> Proposal:
-    kind = Kind.CLEAN_UP | Kind.INFERRED if _is_inferred(context, failed_member) else Kind.CLEAN_UP
-    reason = reason_of(context, failed_member)
+    kind, reason = Kind.CLEAN_UP, reason_of(context, failed_member)
+    if _is_inferred(context, failed_member):
+        is_no_loss = reason is Reason.FAILED_CREATE and _is_dispensable(context, failed_member)
+        kind |= Kind.INFERRED if is_no_loss else Kind.INFERRED | Kind.SYMPTOM
     return Proposal(failed_member, kind, reason, _why(context, failed_member, reason))
+
+
+def _is_dispensable(context: PlanningContext, member: Member) -> bool:
+    """Whether a failed creation has never started, or is young and in a pool whose VMs a rollout is replacing.
+
+    It is deleted even in a meltdown, because it may hold the place that a corrected template needs.
+    """
+    if member.instance.power_state is PowerState.CREATING:
+        return True
+    progress = advance.advance(context).get(context.pools[member.name].name)
+    if progress is None or progress.state is not State.ROLLING or progress.pause or progress.waits:
+        return False
+    return members.may_have_broken_template(member, context.now)
 
 
 def _doubt(context: PlanningContext, failed_member: Member) -> Blocked | None:

@@ -28,6 +28,7 @@ from tests.harness.running_fleet import (
     template,
     vm,
 )
+from tests.harness.slot_fleet import SlotFleet
 
 pytestmark = pytest.mark.slow
 
@@ -152,4 +153,24 @@ def test_corrected_template_ends_a_meltdown() -> None:
     assert "of 5 VMs are unhealthy, so no VM" in web.said
     web.edit(NEW)
     web.converge()
+    assert web.images == {NEW: 5}
+
+
+def test_corrected_template_frees_a_slot() -> None:
+    """A creation that failed unseen is kept in a meltdown, but only until the rollout of a corrected template needs its slot."""
+    web = SlotFleet(replicas=1, update=quick(steps=[{"members": 1}]))
+    web.missing = 5
+    fails = TemplateOutcome.PROVISIONING_FAILS
+    web.scenario(bad_templates=(BadTemplate(OLD, outcome=fails, since=web.region.clock.elapsed),))
+    web.edit(replicas=4)
+    web.run(25)
+    refused = CreationFault(CreationOutcome.ALLOCATION_FAILED, at=web.region.clock.elapsed)
+    web.scenario(creations=(refused,))
+    web.edit(replicas=5)
+    web.until(lambda: vm(5) in web.vms)
+    web.skip(120)
+    web.run(30)
+    assert (web.stalled, web.sent("delete")) == ("Meltdown", [])
+    web.edit(NEW)
+    web.converge(240)
     assert web.images == {NEW: 5}
