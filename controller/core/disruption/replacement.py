@@ -64,7 +64,9 @@ def _rank(context: PlanningContext, work: Work) -> tuple[bool, ...]:
     """VMs that are out of service, or about to be evicted, are counted before any other is taken out."""
     is_out = is_under_way(context, work.member, work.record)
     is_lost = work.candidate.is_imminent and not is_out
-    return not is_out, not is_lost, not is_committed(work.record), not work.record.restoring
+    record = work.record
+    is_not_back = record.restoring and not drain.may_have_connections(context, work.member)
+    return not is_out, not is_lost, not is_not_back, not is_committed(record), not record.restoring
 
 
 def outlives_deletion(context: PlanningContext, draft: PlanDraft, candidate: Candidate) -> bool:
