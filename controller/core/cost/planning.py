@@ -238,7 +238,8 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         for one in counted
         if not has_surplus_slot(context.fleet, one.instance)
     )
-    present = Counter(_parts(context, fleet, names))
+    parts = _parts(context, fleet, names)
+    present = Counter(parts.values())
     warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
     recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
@@ -251,7 +252,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         kept += chosen
         empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
-    kept |= _undeletable(context, fleet, names)
+    kept |= _undeletable(context, fleet, parts)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     # The same holds for a VM that is replaced or restarted while only lower demand has shrunk its pool: demand may return.
     # A VM that was created for it has that part already.
@@ -279,13 +280,13 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     return found
 
 
-def _parts(context: PlanningContext, fleet: _Fleet, names: Sequence[str]) -> Iterable[PoolVm]:
+def _parts(context: PlanningContext, fleet: _Fleet, names: Sequence[str]) -> dict[str, PoolVm]:
     """Return the part of the limits that each VM takes. One that stands in for a more expensive VM frees nothing: that may stay."""
     parts = {name: fleet.counted[name] for name in names}
     for name, original in _doubles(context).items():
         if name in parts and original not in parts:
             parts[name] = max(parts[name], fleet.counted[original], key=fleet.terms.by_price)
-    return parts.values()
+    return parts
 
 
 @once_per_context
@@ -301,12 +302,14 @@ def places_of(pool: Pool) -> int:
     return max(pool.count, pool.wanted.left)
 
 
-def _undeletable(context: PlanningContext, fleet: _Fleet, names: Iterable[str]) -> Counter[PoolVm]:
+def _undeletable(
+    context: PlanningContext, fleet: _Fleet, parts: Mapping[str, PoolVm]
+) -> Counter[PoolVm]:
     """Return the VMs that keep their part even if an edit removes them, because an approval or the end of a lock or freeze may never come."""
     needed, may_delete = needed_approval(context), context.blockers.may_delete
     is_unapproved = context.fleet.is_frozen or (needed is not None and not needed.given)
     is_held = context.fleet.is_frozen or is_scale_in_unapproved(context)
-    staying = Counter(fleet.counted[name] for name in names if is_held or not may_delete(name))
+    staying = Counter(part for name, part in parts.items() if is_held or not may_delete(name))
     found = staying & fleet.recorded
     outside = (vm for vm in context.by_phase.outside if is_unapproved or not may_delete(vm.name))
     # Without its pool, only the record says whether a VM needs a Windows licence.

@@ -97,6 +97,22 @@ def test_cheaper_helper_keeps_the_record() -> None:
     assert [one.priority for one in web.vms.values()] == ["Regular"] * 2
 
 
+def test_held_helper_counts_once() -> None:
+    """A Spot helper of a Regular VM that a person holds adds no Spot VM to those that the limit has allowed."""
+    web = PricedFleet(2.25, replicas=3, spot={"baseRegular": 2}, update=quick(maxSurge=1))
+    web.missing = 3
+    web.edit(spot={"baseRegular": 1}, operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: vm(4) in web.vms)
+    assert [one.priority for one in web.vms.values()] == ["Regular", "Regular", "Spot", "Spot"]
+    web.hold(vm(4))
+    web.edit(replicas=4)
+    web.lose(vm(3))
+    web.run(3)
+    web.hold(vm(4), value=None)
+    web.run(40)
+    assert sorted(one.priority for one in web.vms.values()) == ["Regular", "Regular", "Spot"]
+
+
 def restarting_regular_vm(most: float) -> PricedFleet:
     """Two Regular and two Spot VMs that cost 2.5, and the Regular helper of a restart."""
     web = PricedFleet(most, replicas=4, spot={"baseRegular": 2}, update=quick(maxSurge=1))
