@@ -246,6 +246,8 @@ class RareStates:
         self._world.region.world.store(replace(record, tags=new, etag=record.etag + 1))
 
     def _join(self, ref: ScaleSetRef, name: str, own: Mapping[str, str]) -> None:
-        zone = self._world.rng.choice("123")
-        event = ForeignInstance(0, name, zone=zone, scale_set=ref.name, tags=own)
-        events.apply(self._world.region.world, event, self._world.now)
+        world = self._world
+        event = ForeignInstance(0, name, zone=world.rng.choice("123"), scale_set=ref.name, tags=own)
+        events.apply(world.region.world, event, world.now)
+        # Only the list shows a VM that no process has created.
+        world.last_late_arrival = max(world.last_late_arrival, world.now + world.options.list_lag)
