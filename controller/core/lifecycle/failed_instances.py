@@ -35,11 +35,12 @@ from controller.core.model.availability import (
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Tag
 from controller.core.model.tags import HOLD
+from controller.core.protection import suspension
 from controller.core.protection.locks import read_only_lock
 from controller.core.rollout import advance, members
 from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
-from controller.spec.values import Action
+from controller.spec.values import Action, Process
 from providers.base import PowerOperation, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
@@ -250,16 +251,19 @@ def _proposal(context: PlanningContext, failed_member: Member) -> Proposal:
 
 
 def _is_dispensable(context: PlanningContext, member: Member) -> bool:
-    """Whether a failed creation has never started, or is young and in a pool whose VMs a rollout is replacing.
+    """Whether a failed creation has never started, or has a template that a rollout is replacing anyway.
 
     It is deleted even in a meltdown, because it may hold the place that a corrected template needs.
     """
     if member.instance.power_state is PowerState.CREATING:
         return True
-    progress = advance.advance(context).get(context.pools[member.name].name)
-    if progress is None or progress.state is not State.ROLLING or progress.pause or progress.waits:
+    pool = context.pools[member.name]
+    progress = advance.advance(context).get(pool.name)
+    if progress is None or progress.state is not State.ROLLING:
         return False
-    return members.may_have_broken_template(member, context.now)
+    is_suspended = suspension.active(context.fleet, Process.DRIFT, context.now)
+    is_stopped = progress.pause or progress.waits or is_suspended
+    return not is_stopped and members.is_outdated(pool, member)
 
 
 def _doubt(context: PlanningContext, failed_member: Member) -> Blocked | None:

@@ -157,7 +157,7 @@ def test_corrected_template_ends_a_meltdown() -> None:
 
 
 def test_corrected_template_frees_a_slot() -> None:
-    """A creation that failed unseen is kept in a meltdown, but only until the rollout of a corrected template needs its slot."""
+    """A creation that failed unseen is kept in a meltdown, until the rollout of a corrected template runs and needs its slot."""
     web = SlotFleet(replicas=1, update=quick(steps=[{"members": 1}]))
     web.missing = 5
     fails = TemplateOutcome.PROVISIONING_FAILS
@@ -168,9 +168,13 @@ def test_corrected_template_frees_a_slot() -> None:
     web.scenario(creations=(refused,))
     web.edit(replicas=5)
     web.until(lambda: vm(5) in web.vms)
-    web.skip(120)
+    web.skip(1500)
     web.run(30)
     assert (web.stalled, web.sent("delete")) == ("Meltdown", [])
-    web.edit(NEW)
+    until = "2030-01-01T00:00:00Z"
+    web.edit(NEW, suspend=[{"process": "drift", "owner": "ops", "reason": "x", "until": until}])
+    web.run(10)
+    assert not web.sent("delete")
+    web.edit(suspend=None)
     web.converge(240)
     assert web.images == {NEW: 5}
