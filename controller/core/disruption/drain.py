@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of, unconfirmed_traffic
 from controller.core.disruption import drain_hooks
-from controller.core.disruption.hung import failed_before_drain, hung_vms
+from controller.core.disruption.hung import earliest_request, failed_before_drain, hung_vms
 from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
@@ -92,6 +92,9 @@ def draining(
         return replace(record, is_provisional=False), DrainState()
     if record.is_provisional and record.drained_at and context.now > record.drained_at:
         record = _started_now(context, record)
+    earliest = earliest_request(context, record)
+    if context.now < earliest and not one.is_imminent:
+        return record, DrainState(Blocked(Prevented.DRAINING, _BEGINS, until=earliest))
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
         waits = Blocked(Prevented.DRAINING, "new connections are being stopped")

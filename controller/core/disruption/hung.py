@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.hooks import HookAnswer
     from controller.core.model.observed import Member
 
@@ -46,6 +47,16 @@ def drain_start(context: PlanningContext, member: Member) -> datetime:
     """Return the start to record for a drain that begins now. It is late enough to show that an unhealthy VM failed before."""
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
     return max(context.now, context.since(member) + _BEFORE) if is_unhealthy else context.now
+
+
+def earliest_request(context: PlanningContext, record: DisruptionRecord) -> datetime:
+    """Return when the hooks may first be called. A failure that they caused earlier would count as one from before the drain."""
+    first, drain = record.first_drained_at, context.fleet.drain
+    return (
+        first - _BEFORE
+        if first and record.is_provisional and drain and drain.hooks
+        else context.now
+    )
 
 
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:

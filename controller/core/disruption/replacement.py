@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import actions, drain, marking
 from controller.core.disruption.candidate import Effect
+from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
@@ -65,7 +66,7 @@ def _rank(context: PlanningContext, work: Work) -> tuple[bool, ...]:
     is_out = is_under_way(context, work.member, work.record)
     is_lost = work.candidate.is_imminent and not is_out
     record = work.record
-    is_not_back = record.restoring and not drain.may_have_connections(context, work.member)
+    is_not_back = record.restoring and work.member.name in without_traffic(context.observed)
     return not is_out, not is_lost, not is_not_back, not is_committed(record), not record.restoring
 
 

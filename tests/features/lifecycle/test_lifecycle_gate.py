@@ -8,10 +8,9 @@ import pytest
 
 from controller.core.model import tags
 from controller.spec.values import Action
-from providers.base import Health, PowerOperation, Priority
+from providers.base import PowerOperation, Priority
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
-from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -115,22 +114,6 @@ def test_broken_vm_is_no_successor() -> None:
     web.edit(sizes=["Standard_D2as_v5"])
     web.run(60)
     assert len(web.serving) == 3
-
-
-def test_returning_vm_counts_as_missing() -> None:
-    """A VM that recovers after its drain was recorded keeps its connections while another does not have its own back yet."""
-    web = RunningFleet(update=quick(maxSurge=2), drain={"timeoutMinutes": 30})
-    web.missing = 2
-    web.ask(vm(2), action=Action.RESTART)
-    web.until(lambda: web.sent("drain"))
-    web.ask(vm(1))
-    web.until(lambda: web.sent("create"))
-    set_health(web, vm(1), Health.UNHEALTHY)
-    web.until(lambda: web.disruption_records[vm(1)].drained_at)
-    web.skip(3)
-    set_health(web, vm(1), Health.HEALTHY)
-    web.run(3)
-    assert web.names("drain") == [vm(2)]
 
 
 def _rolling_beside(**second: Any) -> RunningFleet:

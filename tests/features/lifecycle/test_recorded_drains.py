@@ -1,0 +1,67 @@
+"""A drain is recorded one pass before it begins, and VMs fail or recover in between."""
+
+from __future__ import annotations
+
+import pytest
+
+from controller.core.model.hooks import HookResult
+from controller.spec.values import Action
+from providers.base import Health
+from tests.harness.running_fleet import RunningFleet, quick, template, vm
+from tests.harness.tangled_fleet import set_health
+
+pytestmark = pytest.mark.slow
+DRAIN = {"timeoutMinutes": 30, "hooks": ["runner"]}
+
+
+def test_returning_vm_counts_as_missing() -> None:
+    """A VM that recovers after its drain was recorded keeps its connections while another does not have its own back yet."""
+    web = RunningFleet(update=quick(maxSurge=2), drain={"timeoutMinutes": 30})
+    web.missing = 2
+    web.ask(vm(2), action=Action.RESTART)
+    web.until(lambda: web.sent("drain"))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    web.skip(3)
+    set_health(web, vm(1), Health.HEALTHY)
+    web.run(3)
+    assert web.names("drain") == [vm(2)]
+
+
+def test_recorded_drains_do_not_alternate() -> None:
+    """Without a load balancer, one of two recorded drains goes on if the floor leaves room for only one."""
+    plain = template()
+    del plain["network"]["loadBalancerBackendPools"]
+    web = RunningFleet(
+        hooks={"runner": HookResult.DONE},
+        template=plain,
+        placement={"zones": ["1"]},
+        update=quick(maxSurge=2),
+        drain=DRAIN,
+    )
+    web.missing = 3
+    web.ask(vm(1), vm(2))
+    web.until(lambda: sum(bool(one.drained_at) for one in web.disruption_records.values()) == 2)
+    set_health(web, vm(3), Health.UNHEALTHY)
+    web.until(lambda: web.sent("delete"), minutes=30)
+
+
+def test_short_failure_excuses_no_hook() -> None:
+    """A VM that was unhealthy only while its drain was recorded keeps its job when the hook makes the probe fail."""
+    update = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(hooks={"runner": HookResult.PENDING}, update=update, drain=DRAIN)
+    web.skip(61.02 - web.minute % 1)
+    web.pass_seconds = 5
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.ask(vm(1))
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    set_health(web, vm(1), Health.HEALTHY)
+    web.until(lambda: web.hooks.called)
+    web.skip(0.1)
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.one_pass()
+    web.pass_seconds = 60
+    web.run(5)
+    assert not web.sent("delete")
