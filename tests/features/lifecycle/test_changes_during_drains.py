@@ -1,4 +1,4 @@
-"""A drain is recorded one pass before it begins, and VMs fail or recover in between."""
+"""While a drain is recorded or under way, VMs fail or recover and the count falls."""
 
 from __future__ import annotations
 
@@ -65,3 +65,16 @@ def test_short_failure_excuses_no_hook() -> None:
     web.pass_seconds = 60
     web.run(5)
     assert not web.sent("delete")
+
+
+@pytest.mark.parametrize("action", [Action.REPLACE, Action.RESTART])
+def test_scale_in_waits_for_even_spread(action: Action) -> None:
+    """A scale-in does not take the only VM of a zone because other work has drained it, but one of the fuller zone afterwards."""
+    update = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(replicas=4, update=update, drain={"timeoutMinutes": 10})
+    alone = next(name for name, found in web.vms.items() if web.zones[found.zone] == 1)
+    web.ask(alone, action=action)
+    web.until(lambda: web.sent("drain"))
+    web.edit(replicas=3)
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
