@@ -58,6 +58,11 @@ def allowance(context: PlanningContext, members: Iterable[Member]) -> Allowance:
     return _allowance(context, _fleet(context), members)
 
 
+def count_recorded(context: PlanningContext) -> int:
+    """Count the VMs and vacancies that earlier plans have allowed."""
+    return _fleet(context).recorded.total()
+
+
 def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why the limits keep a replacement from ending. That must be known before, because a VM may be deleted first."""
     return _fleet(context).refused.get(member.name) or shortage(context)

@@ -506,6 +506,18 @@ def test_failed_deletion_adds_no_place() -> None:
     assert web.images == {NEW: 3}
 
 
+@pytest.mark.parametrize("original", [None, vm(99)])
+def test_unlinked_successor_adds_no_place(original: str | None) -> None:
+    """A successor whose tag is removed, or names a VM that is gone, is not taken for an added VM, so the rollout ends within the limit."""
+    web = PricedFleet(3, update=quick())
+    web.missing = 1
+    web.edit(NEW, replicas=4)
+    web.until(lambda: web.sent("create"))
+    web.by_hand(vm(4), TagChange({tags.REPLACES: original}))
+    web.run(90)
+    assert web.images == {NEW: 3}
+
+
 def test_spot_successor_opens_no_regular_place() -> None:
     """A leftover Spot successor that would fit gets no place that the mix then gives to the Regular helper of a restart."""
     spot = {"evictionPolicy": "Delete", "baseRegular": 1, "regularPercentageAboveBase": 50}
