@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.ledger import Ledger
     from controller.core.gate.proposal import Proposal
-    from controller.core.model.observed import Member
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,34 +118,16 @@ def _no_place_for_removed_pool(ledger: Ledger, proposal: Proposal) -> Blocked | 
 
 
 def _left_to_its_work(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """A scale-in takes no VM that other work has drained if it waits for approval: that work would stop, and leave it drained.
-
-    Nor if that breaks ``maxSkew``: the floor keeps the better choices only until this VM serves again.
-    """
+    """A scale-in that waits for approval takes no VM that other work has drained: that work would stop, and leave it drained."""
     context, member = ledger.context, proposal.member
     record = context.disruption_records.get(member.name)
-    if not (record and record.has_no_traffic):
-        return None
-    if not (is_scale_in_unapproved(context) or _breaks_max_skew(ledger, member)):
+    if not (record and record.has_no_traffic and is_scale_in_unapproved(context)):
         return None
     is_on_purpose = record.is_by_person or record.stays_drained or record.reason is Reason.SCALE_IN
     has_not_survived = record.acted_at and context.health[member.name] is not Answer.YES
     if is_on_purpose or has_not_survived or is_off(member.instance, context.now):
         return None
     return Blocked(Prevented.IN_PROGRESS, "the scale-in chooses when it has its traffic again")
-
-
-def _breaks_max_skew(ledger: Ledger, member: Member) -> bool:
-    """Whether a VM that may work is in a domain that would then be more than ``maxSkew`` behind the fullest of its pool."""
-    context = ledger.context
-    domain = context.topology.domain_of(member)
-    is_free_choice = domain in context.topology.eligible and not context.fleet.identity
-    if not is_free_choice or context.health[member.name] is Answer.NO:
-        return False
-    own = context.members_of(context.pools[member.name], context.by_phase.active)
-    gone = {*ledger.admitted, *context.decisions.replacing, *context.lost} - {member.name}
-    counts = context.domains([vm for vm in own if vm.name not in gone])
-    return max(counts.values()) - counts[domain] >= context.fleet.placement.max_skew
 
 
 def _failed_recently(ledger: Ledger, proposal: Proposal) -> Blocked | None:

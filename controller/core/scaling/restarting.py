@@ -1,4 +1,4 @@
-"""A scale-in waits for a VM that Evenkeel is restarting.
+"""A scale-in waits for a VM that Evenkeel is restarting, or has drained for other work.
 
 For those minutes the floor keeps all others, so this VM would be deleted whatever its zone.
 """
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Action
@@ -42,19 +42,22 @@ class NotRestarting:
         if until and context.now < until and record.is_in_progress(member.instance, context.now):
             words = f"the scale-in chooses when its {record.action} has ended"
             return DeletionBlocker(Prevented.IN_PROGRESS, words, until)
-        is_returning = record.restoring or (record.acted_at and record.drained_at)
+        is_for_work = record.acted_at or not (
+            record.reason is Reason.SCALE_IN or record.is_by_person
+        )
+        is_returning = record.restoring or (record.drained_at and is_for_work)
         if is_returning and context.health[name] is Answer.YES:
             words = "the scale-in chooses when it has its traffic again"
             return DeletionBlocker(Prevented.IN_PROGRESS, words)
         return None
 
     def _is_scarce(self, member: Member) -> bool:
-        """Whether another domain has more VMs of its pool than its own."""
+        """Whether a domain that can lose a VM has more of its pool than its own."""
         context = self.context
-        counts = context.domains(
-            context.members_of(context.pools[member.name], context.by_phase.active)
-        )
-        return counts[context.topology.domain_of(member)] < max(counts.values())
+        own = context.members_of(context.pools[member.name], context.by_phase.active)
+        counts = context.domains(own)
+        choices = context.domains(vm for vm in own if context.blockers.may_delete(vm.name))
+        return any(counts[context.topology.domain_of(member)] < counts[one] for one in choices)
 
     def without(self, member: Member) -> NotRestarting:
         """Return the same rule: it does not depend on other deletions."""

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
-from controller.core.model.hooks import HookResult
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
 from providers.base import Health
 from tests.harness.running_fleet import RunningFleet, quick, template, vm
@@ -78,3 +80,43 @@ def test_scale_in_waits_for_even_spread(action: Action) -> None:
     web.edit(replicas=3)
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def _draining_lone_vm(action: Action, **more: Any) -> RunningFleet:
+    """Return four VMs, of which the only one of its zone, number 2, is being drained for a person's request."""
+    update = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(replicas=4, update=update, **{"drain": {"timeoutMinutes": 10}, **more})
+    assert web.zones[web.vms[vm(2)].zone] == 1
+    web.ask(vm(2), action=action)
+    web.until(lambda: web.sent("drain"))
+    return web
+
+
+@pytest.mark.parametrize("action", [Action.REPLACE, Action.RESTART])
+def test_named_vm_keeps_its_drain(action: Action) -> None:
+    """A drained VM in ``scaleIn.remove`` goes whatever the spread, so it is not restarted and gets no new connections first."""
+    web = _draining_lone_vm(action)
+    web.edit(replicas=3, scaleIn={"remove": [vm(2)]})
+    web.converge()
+    assert web.kinds(vm(2)) == ["drain", "delete"]
+
+
+def test_named_vm_needs_no_cancel() -> None:
+    """A hook that cannot undo a drain does not keep a VM in ``scaleIn.remove``."""
+
+    def runner(call: HookCall) -> HookResult:
+        return HookResult.FAILED if call.phase is HookPhase.CANCEL else HookResult.PENDING
+
+    web = _draining_lone_vm(Action.REPLACE, hooks={"runner": runner}, drain=DRAIN)
+    web.edit(replicas=3, scaleIn={"remove": [vm(2)]})
+    web.converge(60)
+
+
+def test_locked_zone_is_no_better_choice() -> None:
+    """If the fuller zone is locked, the scale-in takes the drained VM, and no other one for the same skew."""
+    web = _draining_lone_vm(Action.REPLACE)
+    for name in [name for name, found in web.vms.items() if web.zones[found.zone] == 2]:
+        web.lock(name)
+    web.edit(replicas=3)
+    web.converge()
+    assert web.names("delete") == [vm(2)]
