@@ -234,11 +234,20 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
     long_ago = context.now - PROGRESS_DEADLINE
     for member in context.by_phase.failed:
         failure, created = member.instance.failure, member.instance.created_at
-        if failure and created and created < long_ago and member.name in plan.victims:
+        is_old = created is not None and created < long_ago
+        if failure and is_old and member.name in plan.victims and _is_missed(context, plan, member):
             return f"the creation of {member.name} has failed: {failure.code}"
     repeated = [refusal for refusal in context.memory.half_open if refusal.failures > 1]
     is_retry = plan.creates and _repeats(plan, repeated)
     return f"Azure keeps refusing it: {repeated[0].code}" if is_retry else ""
+
+
+def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
+    """Whether the pool of a failed creation still needs a VM. Otherwise that creation is not tried again."""
+    pool = context.pools[failed.name]
+    apart = {*plan.replacing, *plan.substituted, *plan.creating, *context.lost}
+    own = context.members_of(pool, context.by_phase.active)
+    return sum(vm.name not in apart for vm in own) < pool.count
 
 
 def _repeats(plan: Plan, refusals: Sequence[UnavailableOffering]) -> bool:

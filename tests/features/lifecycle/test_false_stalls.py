@@ -362,3 +362,19 @@ def test_surplus_slot_needs_no_restart() -> None:
     web.skip(15)
     web.edit(replicas=1, operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
     assert stall_before(web, lambda: web.last.converged) is None
+
+
+def test_unwanted_failure_stalls_no_scale_in() -> None:
+    """A new process does not blame an old failed creation, which no pool needs, for a scale-in that waits for a deletion."""
+    web = RunningFleet(replicas=5, quorum={})
+    web.missing = 2
+    refused = CreationFault(CreationOutcome.ALLOCATION_FAILED, 2, at=web.region.clock.elapsed)
+    web.scenario(creations=(refused,))
+    web.edit(replicas=7)
+    web.until(lambda: web.sent("create"))
+    web.skip(45)
+    web.edit(replicas=3)
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.new_process()
+    web.one_pass()
+    assert (web.plan.deleting, web.stalled) == ((vm(1),), None)
