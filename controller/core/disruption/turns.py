@@ -104,10 +104,12 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     )
     is_silent = context.availability[member.name].is_overdue(context.now)
     is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
-    is_changing = members.is_half_changed(member) or (is_marked and record and is_committed(record))
+    has_part = _has_part_of(context.pools[member.name], member)
+    is_changing = has_part or (is_marked and record and is_committed(record))
     worst_first = state_rank(context, member) if is_down else 0
     is_surplus = has_surplus_slot(context.fleet, member.instance)
-    return not is_changing, is_surplus, not is_down, worst_first, not is_marked
+    is_whole = not members.is_half_changed(member)
+    return not is_changing, is_surplus, not is_down, worst_first, is_whole, not is_marked
 
 
 def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:

@@ -96,14 +96,19 @@ def test_unapproved_victim_gets_its_extensions() -> None:
     assert (web.stalled, web.kinds(vm(2))) == ("ApprovalNeeded", ["create", "install"])
 
 
-def test_earlier_half_change_takes_no_place() -> None:
-    """In a meltdown, a VM with a part of an earlier edit does not keep the unhealthy ones from the new template."""
-    web = RunningFleet(replicas=6, update=quick())
+@pytest.mark.parametrize(
+    ("unhealthy", "budget"), [((4, 5, 6), {}), ((6,), {"maxSurge": 0, "maxUnavailable": 1})]
+)
+def test_earlier_half_change_takes_no_place(
+    unhealthy: tuple[int, ...], budget: dict[str, int]
+) -> None:
+    """In a meltdown or not, a VM with a part of an earlier edit does not keep the unhealthy ones from the new template."""
+    web = RunningFleet(replicas=6, update=quick(**budget))
     first = web.vms[vm(1)]
     halved = {tags.TEMPLATE: f"{first.tags[tags.TEMPLATE]}>v1:0123456789abcdef"}
     web.region.world.store(replace(first, tags={**first.tags, **halved}))
     web.missing = 3
-    for serial in (4, 5, 6):
+    for serial in unhealthy:
         web.region.make_unhealthy(vm(serial))
     web.run(12)
     web.edit(NEW)
