@@ -244,6 +244,9 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
 
 def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
     """Whether the pool of a failed creation still needs a VM. Otherwise that creation is not tried again."""
+    # A scale-in that a promise holds up needs a VM in an emptier domain first.
+    if any(blocked.reason in _FOR_PROMISES for blocked in plan.obstacles):
+        return True
     pool = context.pools[failed.name]
     apart = {*plan.replacing, *plan.substituted, *plan.creating, *context.lost}
     own = context.members_of(pool, context.by_phase.active)

@@ -7,7 +7,7 @@ import pytest
 from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.hooks import HookResult
 from providers.base import Health, LockLevel, PowerOperation
-from providers.simulated.world.scenario import HealthFault
+from providers.simulated.world.scenario import CreationFault, CreationOutcome, HealthFault
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
@@ -173,3 +173,18 @@ def test_held_operation_hides_nothing() -> None:
     ]
     web.by_hand(vm(2), PowerOperation.POWER_OFF)
     web.until(lambda: web.stalled == "InstancesStopped", 20)
+
+
+def test_single_passes_see_refused_move() -> None:
+    """Single passes find a scale-in stalled while Azure refuses the VM that it needs first in another zone."""
+    web = RunningFleet(spare="Zone", placement={"zones": ["1", "2"]}, update=quick(maxSurge=4))
+    refused = CreationFault(CreationOutcome.ALLOCATION_FAILED, 999, at=web.region.clock.elapsed)
+    web.scenario(creations=(refused,))
+    web.edit(placement={"zones": ["1", "2", "3"]})
+    found = []
+    for _ in range(9):
+        web.new_process()
+        web.one_pass()
+        found.append(web.stalled)
+        web.skip(45)
+    assert found[1:] == ["Promise"] * 8
