@@ -52,12 +52,19 @@ class NotRestarting:
         return None
 
     def _is_scarce(self, member: Member) -> bool:
-        """Whether a domain that can lose a VM has more of its pool than its own."""
-        context = self.context
-        own = context.members_of(context.pools[member.name], context.by_phase.active)
-        counts = context.domains(own)
+        """Whether fuller domains have so many VMs to give that the scale-in does not need all drained ones of its domain."""
+        context, pool = self.context, self.context.pools[member.name]
+        own = context.members_of(pool, context.by_phase.active)
+        counts, domain = context.domains(own), context.topology.domain_of(member)
         choices = context.domains(vm for vm in own if context.blockers.may_delete(vm.name))
-        return any(counts[context.topology.domain_of(member)] < counts[one] for one in choices)
+        if all(counts[one] <= counts[domain] for one in choices):
+            return False
+        marked = ((vm, context.disruption_records.get(vm.name)) for vm in own)
+        drained = context.domains(vm for vm, record in marked if record and record.has_no_traffic)
+        # The last drained VM of the domain has its turn when no other domain has more than this.
+        level = counts[domain] - drained[domain] + 1
+        elsewhere = sum(min(choices[one], max(0, counts[one] - level)) for one in choices)
+        return sum(vm.name not in context.lost for vm in own) - pool.count <= elsewhere
 
     def without(self, member: Member) -> NotRestarting:
         """Return the same rule: it does not depend on other deletions."""

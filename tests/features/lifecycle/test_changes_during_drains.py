@@ -120,3 +120,25 @@ def test_locked_zone_is_no_better_choice() -> None:
     web.edit(replicas=3)
     web.converge()
     assert web.names("delete") == [vm(2)]
+
+
+@pytest.mark.parametrize("action", [Action.REPLACE, Action.RESTART])
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_deep_scale_in_keeps_the_drain(action: Action, replicas: int) -> None:
+    """A scale-in that empties a zone anyway takes the drained VM, which is not restarted and gets no new connections first."""
+    web = _draining_lone_vm(action)
+    web.edit(replicas=replicas)
+    web.converge()
+    assert web.kinds(vm(2)) == ["drain", "delete"]
+
+
+def test_drained_pair_keeps_its_zone() -> None:
+    """A scale-in by two does not empty a zone because other work has drained both of its VMs."""
+    update = quick(maxSurge=0, maxUnavailable=2)
+    web = RunningFleet(replicas=7, update=update, drain={"timeoutMinutes": 10})
+    zone = web.vms[vm(2)].zone
+    web.ask(*(name for name, one in web.vms.items() if one.zone == zone), action=Action.RESTART)
+    web.until(lambda: len(web.sent("drain")) == 2)
+    web.edit(replicas=5)
+    web.converge()
+    assert sorted(web.zones.values()) == [1, 2, 2]
