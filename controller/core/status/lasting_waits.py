@@ -16,7 +16,7 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
-from controller.core.model.reasons import OUTAGES, Blocked, Prevented, Reason
+from controller.core.model.reasons import OUTAGES, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
@@ -248,7 +248,8 @@ def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
     if any(blocked.reason in _FOR_PROMISES for blocked in plan.obstacles):
         return True
     pool = context.pools[failed.name]
-    apart = {*plan.replacing, *plan.substituted, *plan.creating, *context.lost}
+    to_replace = (work.instance for work in plan.disruptions if work.reason in REPLACEMENTS)
+    apart = {*to_replace, *plan.substituted, *plan.creating, *context.lost}
     own = context.members_of(pool, context.by_phase.active)
     return sum(vm.name not in apart for vm in own) < pool.count
 
