@@ -530,10 +530,11 @@ def test_scale_in_names_the_failing_cancel() -> None:
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}
     web = RunningFleet({"node": HookResult.FAILED}, replicas=4, drain=drain)
     web.missing = 3
-    for replicas in (1, 4, 1):
-        web.edit(replicas=replicas)
+    only_one_of_its_zone = {"remove": [vm(2)]}
+    for replicas, scale_in in ((3, only_one_of_its_zone), (4, None), (3, None)):
+        web.edit(replicas=replicas, scaleIn=scale_in)
         web.run(4)
-    assert [blocked.reason for blocked in web.plan.blocked] == ["InProgress"]
+    assert "other VMs must get their connections back first" in web.said
     assert web.stalled == "DrainStuck"
 
 
