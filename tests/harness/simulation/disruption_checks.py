@@ -107,6 +107,7 @@ class DisruptionChecker(InvariantChecker):
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
+        old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
@@ -131,6 +132,7 @@ class DisruptionChecker(InvariantChecker):
         self.images_not_tried: set[tuple[str, str]] = set()
         self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
+        self.old_vms_taken: set[str] = set()
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}

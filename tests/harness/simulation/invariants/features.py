@@ -127,7 +127,11 @@ def old_vms_stay_until_replaced(
         return
     name = request.vm.name
     serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
-    serving -= {name, *(old for old, serves in moments[-1].old_vms.items() if not serves)}
+    down = {old for old, serves in moments[-1].old_vms.items() if not serves}
+    # No process can know that a VM has failed since its last observation, unless it has caused that.
+    seen = {old for old, serves in moments[-2].old_vms.items() if serves} - truth.old_vms_taken
+    serving -= {name, *(down - seen)}
+    truth.old_vms_taken.add(name)
     serving |= {new for moment in moments for new in moment.serving}
     wanted = min(spec.replicas for spec in truth.world.specs_of(change.ref) if spec.replicas)
     # An override sets the count of old and new VMs together.
