@@ -248,8 +248,12 @@ def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
     if any(blocked.reason in _FOR_PROMISES for blocked in plan.obstacles):
         return True
     pool = context.pools[failed.name]
-    to_replace = (work.instance for work in plan.disruptions if work.reason in REPLACEMENTS)
-    apart = {*to_replace, *plan.substituted, *plan.creating, *context.lost}
+    # A VM that waits for more than its turn, such as a later step of the rollout, needs no successor yet.
+    due = (
+        work for work in plan.disruptions if not work.waits or work.waits.reason is Prevented.BUDGET
+    )
+    to_replace = (work.instance for work in due if work.reason in REPLACEMENTS)
+    apart = {*plan.replacing, *to_replace, *plan.substituted, *plan.creating, *context.lost}
     own = context.members_of(pool, context.by_phase.active)
     return sum(vm.name not in apart for vm in own) < pool.count
 

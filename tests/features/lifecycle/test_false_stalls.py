@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
 
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
+from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.spot_notices import NoticeType
+from controller.core.status.stalled import stalled_condition
 from controller.spec.values import Action
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import (
@@ -378,3 +381,45 @@ def test_unwanted_failure_stalls_no_scale_in() -> None:
     web.new_process()
     web.one_pass()
     assert (web.plan.deleting, web.stalled) == ((vm(1),), None)
+
+
+def test_unwanted_failure_stalls_no_bake() -> None:
+    """A new process does not blame an old failed creation, which no pool needs, for VMs that wait for a later step of a rollout."""
+    web = RunningFleet(update=quick(60))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.run(15)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(replicas=4)
+    web.one_pass()
+    web.skip(15)
+    web.scenario(capacity=())
+    web.edit(replicas=3)
+    web.new_process()
+    web.one_pass()
+    assert (web.names("delete")[-1], web.waits, web.stalled) == (vm(5), {"RolloutStep"}, None)
+
+
+@pytest.mark.parametrize(
+    ("reason", "expected"), [(Prevented.IN_PROGRESS, "Moving"), (Prevented.HELD, "Held")]
+)
+def test_other_work_is_no_cause_of_a_stall(reason: Prevented, expected: str) -> None:
+    """Unlike a hold, other work that keeps a VM for an unknown time is no reason for a stall: that work reports its own."""
+    web = RunningFleet()
+    plan = replace(web.plan, blocked=(Blocked(reason, "it is kept", vm(1)),))
+    assert stalled_condition(web.fleet, plan, (), web.region.clock.now).reason == expected
+
+
+def test_failing_cancel_holds_up_no_deep_scale_in() -> None:
+    """A scale-in that needs all drained VMs takes them after a whole new drain, although a hook does not put them back."""
+    drain = {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = RunningFleet({"node": HookResult.FAILED}, replicas=4, drain=drain)
+    web.missing = 3
+    for replicas in (1, 4):
+        web.edit(replicas=replicas)
+        web.run(4)
+    began = web.minute
+    web.edit(replicas=1)
+    assert stall_before(web, lambda: web.last.converged) is None
+    assert sorted(web.names("delete")) == sorted(web.names("drain"))
+    assert web.sent("delete")[0].minute >= began + 10
