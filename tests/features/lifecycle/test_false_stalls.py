@@ -403,14 +403,14 @@ def test_unwanted_failure_stalls_no_bake() -> None:
 @pytest.mark.parametrize(
     ("reason", "expected"), [(Prevented.IN_PROGRESS, "Moving"), (Prevented.HELD, "Held")]
 )
-def test_other_work_is_no_cause_of_a_stall(reason: Prevented, expected: str) -> None:
+def test_other_work_causes_no_stall(reason: Prevented, expected: str) -> None:
     """Unlike a hold, other work that keeps a VM for an unknown time is no reason for a stall: that work reports its own."""
     web = RunningFleet()
     plan = replace(web.plan, blocked=(Blocked(reason, "it is kept", vm(1)),))
     assert stalled_condition(web.fleet, plan, (), web.region.clock.now).reason == expected
 
 
-def test_failing_cancel_holds_up_no_deep_scale_in() -> None:
+def test_deep_scale_in_needs_no_cancel() -> None:
     """A scale-in that needs all drained VMs takes them after a whole new drain, although a hook does not put them back."""
     drain = {"timeoutMinutes": 10, "hooks": ["node"]}
     web = RunningFleet({"node": HookResult.FAILED}, replicas=4, drain=drain)
