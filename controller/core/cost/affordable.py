@@ -41,7 +41,7 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     present = (*by_phase.active, *filter(context.counts, by_phase.failed))
     members = [vm for vm in present if vm.name not in context.lost]
     doubles = find_doubles(context, members)
-    single = _without_succeeded(context, [vm for vm in members if vm.name not in doubles])
+    single = _without_replaced(context, [vm for vm in members if vm.name not in doubles])
     growth = _Growth(context, allowance(context, single), _turning_spot(context, members, doubles))
     # A VM that is there for work on another one gets no place of its own: the planner would want a further one for that work.
     staying = {name for name, other in doubles.items() if other not in context.disruption_records}
@@ -62,15 +62,15 @@ def with_affordable_counts(context: PlanningContext) -> PlanningContext:
     )
 
 
-def _without_succeeded(context: PlanningContext, members: Sequence[Member]) -> list[Member]:
+def _without_replaced(context: PlanningContext, members: Sequence[Member]) -> list[Member]:
     """Leave out as many VMs that are being replaced as there are VMs beyond those that were allowed.
 
     No tag links a VM to its successor if that took the place of a failed one, or a person has removed the tag.
     """
     unrecorded = len(members) - count_recorded(context)
     marked = {name for name, one in context.disruption_records.items() if one.asks_for_successor}
-    succeeded = [vm.name for vm in members if vm.name in marked][: max(0, unrecorded)]
-    return [vm for vm in members if vm.name not in succeeded]
+    replaced = [vm.name for vm in members if vm.name in marked][: max(0, unrecorded)]
+    return [vm for vm in members if vm.name not in replaced]
 
 
 def _turning_spot(

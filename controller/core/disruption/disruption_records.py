@@ -166,7 +166,7 @@ class DisruptionRecord:
 
     @property
     def is_claimed_by_person(self) -> bool:
-        """Whether a person's drain or request is left of it if its scale-in is withdrawn."""
+        """Whether a person's drain or request would still apply to the VM if its scale-in were withdrawn."""
         return self.stays_drained or self.deferred is not None
 
     @property
