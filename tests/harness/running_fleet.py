@@ -138,7 +138,7 @@ class _Checked(Middleware):
     running: RunningFleet
 
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
-        running, kinds = self.running, dict(_kinds(change))
+        running, kinds = self.running, dict(kinds_of(change))
         is_disruptive = not DISRUPTIVE.isdisjoint(kinds.values())
         before = running.serving_by_pool() if is_disruptive else Counter()
         result = await call_next()
@@ -158,7 +158,8 @@ class _Checked(Middleware):
         return result
 
 
-def _kinds(change: Change) -> Iterator[tuple[str, str]]:
+def kinds_of(change: Change) -> Iterator[tuple[str, str]]:
+    """Yield each VM that a change is for, with the kind of request."""
     request = change.request
     for name in change.names if change.call is not Call.SWEEP else ():
         if isinstance(request, TrafficChange):

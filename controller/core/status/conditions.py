@@ -11,13 +11,14 @@ of the spec it is about, and what is known without an observation: then conditio
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.availability import Phase
 from controller.core.model.conditions import TYPES, WARNING_TYPES, Condition, ConditionStatus
 from controller.core.model.phrases import some
+from controller.core.status.failing_requests import FailingRequest, RequestResults, failing_after
 from controller.core.status.spec_match import AVAILABILITY_UNKNOWN, DRAINED, INSTANCES_NEED_PERSON
 
 if TYPE_CHECKING:
@@ -82,7 +83,8 @@ class PassFacts:
     or not; None means the one in use. ``status`` is None without an observation; ``not_observed`` is then the reason.
     ``freeze`` is set if the spec source freezes the fleet. ``refused`` has conditions that follow from Azure's
     answers to changes, by type; they replace those of the observation. ``scaling`` has the conditions that only
-    fleets with ``autoscale`` have. ``inability`` says why this process cannot act on the fleet.
+    fleets with ``autoscale`` have. ``inability`` says why this process cannot act on the fleet. ``requests`` is None
+    if the fleet needs none: it has no work left, or this process leaves it alone.
     """
 
     digest: str = ""
@@ -95,6 +97,7 @@ class PassFacts:
     refused: tuple[tuple[str, StopCause], ...] = ()
     scaling: tuple[Condition, ...] = ()
     inability: StopCause | None = None
+    requests: RequestResults | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +109,7 @@ class ConditionHistory:
     digest: str
     spec_version: str
     conditions: tuple[Condition, ...]
+    failing: tuple[FailingRequest, ...] = field(default=(), repr=False)
 
     def condition(self, name: str) -> Condition:
         """The condition of this type. Raises KeyError for an unknown type."""
@@ -129,7 +133,8 @@ def conditions_after(
     in_use = facts.digest == newest
     observed = generation if in_use else (before.observed_generation if before else 0)
     known = {one.type: one for one in before.conditions} if before else {}
-    current = {**_current(facts), **_kept(facts, known), **_by_type(facts.scaling)}
+    failing = _failing(before, facts, now)
+    current = {**_current(facts, failing), **_kept(facts, known), **_by_type(facts.scaling)}
     current |= _warnings_kept(facts, known)
     current["NeedsAttention"] = _needs_attention(facts, current, known.get("NeedsAttention"))
     return ConditionHistory(
@@ -146,6 +151,7 @@ def conditions_after(
             )
             for name in dict.fromkeys((*TYPES, *current))
         ),
+        failing=failing,
     )
 
 
@@ -205,9 +211,23 @@ def _since(before: Condition | None, after: Condition, now: datetime) -> datetim
     return before.since
 
 
-def _current(facts: PassFacts) -> Mapping[str, Condition]:
+def _failing(
+    before: ConditionHistory | None, facts: PassFacts, now: datetime
+) -> tuple[FailingRequest, ...]:
+    """The requests that keep failing. Those for an earlier spec do not count, because the edit may be the remedy."""
+    if facts.requests is None:
+        return ()
+    earlier = before.failing if before and before.digest == facts.digest else ()
+    return failing_after(earlier, facts.requests, now)
+
+
+def _current(facts: PassFacts, failing: Iterable[FailingRequest]) -> Mapping[str, Condition]:
     """The present conditions by type, without times. Later lines replace conditions of earlier ones."""
     found = _by_type(_observed(facts))
+    overdue = next((request for request in failing if request.is_overdue), None)
+    if overdue and facts.status is not None:
+        words = f"each attempt since {overdue.first:%Y-%m-%d %H:%M} UTC has failed: {overdue.error}"
+        found |= _by_type([_true("Stalled", StopCause(overdue.reason, words))])
     found |= _by_type([_spec_valid(facts), _throttled(facts)])
     found |= _by_type(_true(name, cause) for name, cause in facts.refused)
     if facts.freeze is not None:

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 from controller.core.model.events import EventReason
 from controller.core.model.reasons import Prevented
 from controller.core.status.conditions import PassFacts, StopCause
+from controller.core.status.failing_requests import RequestResults
+from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb
 from providers.errors import (
     ClockSkew,
     Forbidden,
@@ -29,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.model.events import AnyReason
+    from controller.engine.execute.outcome import Outcome
     from controller.engine.pass_report import PassReport
 
 _REASONS: tuple[tuple[type[ProviderError], AnyReason], ...] = (
@@ -55,6 +58,8 @@ _CONDITIONS: tuple[tuple[type[ProviderError], str], ...] = (
 )
 """The condition that an error of the platform sets."""
 
+_CHANGES_OF_VMS = frozenset({Verb.CREATE, Verb.DELETE, Verb.TAG, Verb.OPERATE, Verb.MIGRATE})
+
 
 def facts_of(
     report: PassReport,
@@ -77,6 +82,7 @@ def facts_of(
         throttled=_first(report, Throttled),
         stalled=_stalled(report),
         refused=tuple(_refusals(report)),
+        requests=None if freeze or _has_no_work(report) else _request_results(report),
     )
 
 
@@ -123,6 +129,28 @@ def _stalled(report: PassReport) -> StopCause | None:
         return StopCause(EventReason.INTERNAL_ERROR.value, report.incident.sentence)
     refused = _first(report, NotRecorded) or _first(report, Forbidden)
     return None if refused is None else StopCause(refused.reason, refused.detail)
+
+
+def _has_no_work(report: PassReport) -> bool:
+    is_waiting = report.blocked or (report.plan is not None and bool(report.plan.disruptions))
+    return report.matches_spec or (report.settled and not is_waiting)
+
+
+def _request_results(report: PassReport) -> RequestResults:
+    accepted = {outcome.verb for outcome in report.outcomes if outcome.accepted}
+    failed: dict[str, tuple[str, str]] = {}
+    for outcome in report.outcomes:
+        if outcome.error is not None and _holds_up_fleet(outcome):
+            words = f"{outcome.verb} {outcome.instance or 'the scale set'}: {outcome.sentence}"
+            failed[outcome.verb] = (reason_of(outcome.error).value, words)
+    return RequestResults(failed, frozenset(accepted), bool(accepted & _CHANGES_OF_VMS))
+
+
+def _holds_up_fleet(outcome: Outcome) -> bool:
+    """Whether a request that the fleet needs has failed. Lack of capacity and throttling have their own conditions."""
+    is_aside = outcome.verb in {Verb.COMPANION, Verb.SWEEP} or outcome.is_refused_lock
+    is_known = isinstance(outcome.error, (OfferingError, *PASS_ENDING_ERRORS))
+    return outcome.is_reported and not (is_aside or is_known)
 
 
 def _refusals(report: PassReport) -> Iterator[tuple[str, StopCause]]:

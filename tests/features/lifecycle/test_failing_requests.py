@@ -1,0 +1,155 @@
+"""Azure fails one kind of request at every attempt."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import pytest
+
+from controller.engine.daemon.simulation import FleetHistory
+from controller.spec.values import Action
+from providers.errors import Conflict, OutcomeUnknown, Rejected, Transient
+from providers.middleware import Middleware
+from providers.simulated.provider import SimulatedProvider
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
+from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, quick, vm
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from controller.core.model.conditions import Condition
+    from providers.errors import ProviderError
+    from providers.middleware import Change
+
+T = TypeVar("T")
+
+DENIED = Rejected("RequestDisallowedByPolicy", "The resource was disallowed by policy.")
+SERVER_ERROR = Transient("InternalServerError", "An unexpected error has occurred.")
+BUSY = Conflict("AnotherOperationInProgress", "Another operation is in progress.")
+SILENCE = OutcomeUnknown("NoAnswer", "The request was not answered.")
+
+
+@dataclass(eq=False)
+class _Failing(Middleware):
+    kind: str = ""
+    error: ProviderError = DENIED
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        if self.kind in {change.call, *dict(kinds_of(change)).values()}:
+            raise self.error
+        return await call_next()
+
+
+class _WatchedFleet(RunningFleet):
+    """A fleet with the conditions that a daemon keeps."""
+
+    def __init__(self, kind: str, error: ProviderError, **spec: Any) -> None:
+        self._history: FleetHistory | None = None
+        super().__init__(connect=self._connect, drain={"timeoutMinutes": 2}, **spec)
+        self.azure.kind, self.azure.error = kind, error
+
+    def _connect(self, region: Any) -> _Failing:
+        self.azure = _Failing(SimulatedProvider(region))
+        return self.azure
+
+    def watch(self, minutes: float) -> list[Condition | None]:
+        """Make passes for this long, and return ``Stalled`` after each; None where it is not true."""
+        history = self._history = self._history or FleetHistory(self.fleet)
+        history.fleet, first = self.fleet, len(self.passes)
+        self.run(minutes)
+        stalls = []
+        for made in self.passes[first:]:
+            history.add(made.report)
+            stalled = history.condition_history.condition("Stalled")
+            stalls.append(stalled if stalled.status == "True" else None)
+        return stalls
+
+
+def _reasons(stalls: list[Condition | None]) -> set[str | None]:
+    return {stalled and stalled.reason for stalled in stalls}
+
+
+def _scale_out(web: RunningFleet) -> None:
+    web.edit(replicas=4)
+
+
+def _scale_in(web: RunningFleet) -> None:
+    web.edit(replicas=2)
+
+
+def _restart(web: RunningFleet) -> None:
+    web.missing = 1
+    web.ask(vm(1), action=Action.RESTART)
+
+
+def _adopt(web: RunningFleet) -> None:
+    create_by_hand(web, "anna", "1", {})
+    web.edit(replicas=4, adopt=["anna"])
+
+
+@pytest.mark.parametrize(
+    ("change", "kind", "error", "reason"),
+    [
+        (_scale_out, "create", DENIED, "Refused"),
+        (_scale_out, "putGroup", SERVER_ERROR, "Unreachable"),
+        (_scale_in, "delete", DENIED, "Refused"),
+        (_scale_in, "drain", SILENCE, "OutcomeUnknown"),
+        (_restart, "restart", BUSY, "Refused"),
+        (_restart, "restore", SERVER_ERROR, "Unreachable"),
+        (_restart, "restore", DENIED, "Refused"),
+        (_adopt, "tag", DENIED, "Refused"),
+    ],
+)
+def test_lasting_failure_stalls_the_fleet(
+    change: Callable[[RunningFleet], None], kind: str, error: ProviderError, reason: str
+) -> None:
+    """After ten minutes the fleet is stalled with Azure's error, also between attempts, until Azure accepts the request."""
+    web = _WatchedFleet(kind, error)
+    change(web)
+    assert not any(stalled and "each attempt" in stalled.message for stalled in web.watch(9))
+    web.watch(21)
+
+    stalls = web.watch(30)
+    assert _reasons(stalls) == {reason}
+    assert error.code in stalls[-1].message
+
+    web.azure.kind = ""
+    web.watch(60)
+    assert web.last.matches_spec
+    assert _reasons(web.watch(1)) == {None}
+
+
+def test_short_failures_do_not_add_up() -> None:
+    """An accepted request ends the count, so that a later failure of its kind gets its own ten minutes."""
+    web = _WatchedFleet("", SERVER_ERROR, update=quick(bake=30))
+    web.edit(NEW)
+    stalls = []
+    for kind in ("putGroup", "", "putGroup", "", "putGroup"):
+        web.azure.kind = kind
+        stalls += web.watch(8)
+
+    assert sum(bool(made.report.error_messages) for made in web.passes) > 10
+    assert _reasons(stalls) == {None}
+
+
+def test_edit_ends_the_stall() -> None:
+    """The edit may be the remedy, so the requests for the new spec get ten minutes again."""
+    web = _WatchedFleet("delete", DENIED)
+    web.edit(replicas=2)
+    assert web.watch(20)[-1]
+
+    web.edit(replicas=1)
+
+    assert _reasons(web.watch(9)) == {None}
+    assert web.watch(5)[-1]
+
+
+def test_rollback_ends_the_failing_request() -> None:
+    """When a denied template is rolled back, nothing is tried again, and the stall is about the rollback."""
+    web = _WatchedFleet("create", DENIED, update=quick())
+    web.pass_seconds = 240
+    web.edit(NEW)
+    web.watch(60)
+
+    assert _reasons(web.watch(30)) == {"RolledBack"}
