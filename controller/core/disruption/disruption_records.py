@@ -334,8 +334,15 @@ def _with_lost_drains(
     ordered = sorted(
         (vm.name not in stopped, key_of(vm)) for vm in observed.members if vm.name in lost
     )
+    return restoring(records, (key for _, key in ordered))
+
+
+def restoring(
+    records: Iterable[DisruptionRecord], keys: Iterable[str]
+) -> tuple[DisruptionRecord, ...]:
+    """Return the records that also undo the drains of these VMs, unless a record accounts for the drain."""
     found = {record.key: record for record in records}
-    for _, key in ordered:
+    for key in keys:
         record = found.get(key, DisruptionRecord(key, Reason.DRAIN_ENDED))
         if not (record.has_no_traffic or record.is_by_person):
             found[key] = replace(record, restoring=True)

@@ -8,7 +8,7 @@ since when a zone with substitutes works again. Entries such as ``*hu2x0:2`` cou
 ended in a period. Entries such as ``=41`` name VMs that served after their drain hooks had acted. Those with ``#`` are ``streaks``.
 ``%41:hu2w1`` is like ``?``, for an unhealthy VM that also shows a failed operation or extension.
 The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM. Those with ``@`` are ``drain_hooks``.
-``&`` says that the drains may have changed backend pools.
+``&`` says that the drains may have changed backend pools. Entries such as ``+41:hu2w1`` say when a drain was undone.
 """
 
 from __future__ import annotations
@@ -42,6 +42,7 @@ _RECOVERED = re.compile(rf"\^(\d):({tag_values.TIME})")
 _CLOSED = re.compile(r"=(\d{1,8})")
 _SENDER = re.compile(r">([0-9a-f]{6})")
 _HOOK = re.compile(r"@([A-Za-z0-9_-]{1,63}(?::[\w.,-]+)?)")
+_UNDRAINED = re.compile(rf"\+(\d{{1,8}}):({tag_values.TIME})")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -64,6 +65,7 @@ class Pace:
         sender: The process that has last recorded a request for a VM, while any such record exists.
         drain_hooks: The hooks that have drained VMs which are not back in service.
         may_have_stopped_traffic: The backend pools could be read since the first of these VMs was drained.
+        undrained: When VMs got their connections back, while ``late_stops`` watches them.
     """
 
     periods: _Periods = ()
@@ -78,6 +80,7 @@ class Pace:
     sender: str = ""
     drain_hooks: tuple[str, ...] = ()
     may_have_stopped_traffic: bool = False
+    undrained: tuple[tuple[int, datetime], ...] = ()
 
     @property
     def count(self) -> int:
@@ -103,7 +106,10 @@ class Pace:
         hooks = (f"@{entry}" for entry in self.drain_hooks)
         times = (*entries, *refusal, *down, *noticed, *zones, *unknown)
         traffic = ["&"] if self.may_have_stopped_traffic else []
-        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic))
+        undrained = (
+            f"+{serial}:{tag_values.format_time(since)}" for serial, since in self.undrained
+        )
+        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic, *undrained))
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
@@ -130,7 +136,7 @@ class Pace:
 
 def is_dispensable(value: str) -> bool:
     """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and drains."""
-    return all(entry.startswith(("~", "=", "#", ">", "@", "&")) for entry in value.split())
+    return all(entry.startswith(("~", "=", "#", ">", "@", "&", "+")) for entry in value.split())
 
 
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
@@ -156,9 +162,9 @@ def read_pace(observed: Observed) -> Pace:
         return Pace()
     refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
     refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
-    down, unhealthy, unknown = (
+    down, unhealthy, unknown, undrained = (
         tuple((int(serial), since) for serial, since in _times(pattern, entries, now))
-        for pattern in (_NOT_SERVING, _UNHEALTHY, _UNKNOWN)
+        for pattern in (_NOT_SERVING, _UNHEALTHY, _UNKNOWN, _UNDRAINED)
     )
     periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
     recovered = _times(_RECOVERED, entries, now)
@@ -167,7 +173,7 @@ def read_pace(observed: Observed) -> Pace:
     sender = next((entry[1] for entry in filter(None, map(_SENDER.fullmatch, entries))), "")
     hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
     times = (periods, refused_at, down, noticed, recovered, unknown)
-    return Pace(*times, closed, streaks, unhealthy, sender, hooks, "&" in entries)
+    return Pace(*times, closed, streaks, unhealthy, sender, hooks, "&" in entries, undrained)
 
 
 def sender_of(fleet: Fleet) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
+from controller.core.disruption.pace import read_pace
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles, tag_values
@@ -100,10 +101,11 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
+    may_be_drained = is_drained or read_pace(observed).undrained or has_lost_tags(observed)
     # A scale-in must know which VMs get no connections before it chooses others.
     may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
     # A command drains a VM also if the spec has no ``drain``.
-    if not (is_drained or has_lost_tags(observed) or (fleet.drain and may_begin)):
+    if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
     templates = versions.known_templates(fleet, observed)
     return tuple(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import actions, drain, marking, operations, times
+from controller.core.disruption import actions, drain, late_stops, marking, operations, times
 from controller.core.disruption.candidate import Candidate, Effect, present_records
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import (
@@ -98,7 +98,7 @@ def _excuse_surplus(draft: PlanDraft) -> None:
 
 def _write_tags(outcomes: Outcomes, newly_marked: Sequence[Candidate]) -> None:
     context, draft = outcomes.context, outcomes.draft
-    records = _all_records(outcomes)
+    records = late_stops.with_undoing(context, _all_records(outcomes))
     text = format_records(records)
     draft.disruption_tag = None if text == tag_values.read(context.observed, tags.LEAVING) else text
     other_tags = {

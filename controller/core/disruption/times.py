@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import hooks_act_since
-from controller.core.disruption import causes, drain_hooks, hung, progress, rebalance
+from controller.core.disruption import causes, drain_hooks, hung, late_stops, progress, rebalance
 from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
@@ -51,6 +51,7 @@ def new_tag_value(
         sender=_sender(context, records, before.sender),
         drain_hooks=tuple(drain_hooks.entries_after(context, records)),
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
+        undrained=late_stops.watched_after(context, records),
     )
     if given_up := _moves_given_up(context, records):
         pace = pace.without_marked(given_up)
@@ -96,7 +97,9 @@ def _moves_given_up(context: PlanningContext, records: Sequence[DisruptionRecord
 
 
 def _fitting(pace: Pace) -> Pace:
-    """Leave out drained VMs and then the shortest streaks, so that the value needs no more tags than are kept free for it."""
+    """Leave out watched VMs, drained ones and then the shortest streaks, so that the value needs no more tags than are kept free."""
+    while pace.undrained and len(tag_values.split(pace.text)) > _MAX_PARTS:
+        pace = replace(pace, undrained=pace.undrained[:-1])
     while (pace.served_closed or pace.streaks) and len(tag_values.split(pace.text)) > _MAX_PARTS:
         streaks = pace.streaks if pace.served_closed else pace.streaks[:-1]
         pace = replace(pace, served_closed=pace.served_closed[:-1], streaks=streaks)
