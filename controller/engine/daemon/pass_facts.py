@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.model.events import EventReason
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import Prevented, Reason
+from controller.core.model.unavailable_offerings import is_for_capacity
 from controller.core.status.conditions import PassFacts, StopCause
 from controller.core.status.failing_requests import RequestResults
 from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb
@@ -137,13 +138,40 @@ def _has_no_work(report: PassReport) -> bool:
 
 
 def _request_results(report: PassReport) -> RequestResults:
-    accepted = {outcome.verb for outcome in report.outcomes if outcome.accepted}
     failed: dict[str, tuple[str, str]] = {}
+    accepted: set[Verb] = set()
+    failed_later = _failed_after_acceptance(report)
     for outcome in report.outcomes:
+        name = outcome.instance or "the scale set"
         if outcome.error is not None and _holds_up_fleet(outcome):
-            words = f"{outcome.verb} {outcome.instance or 'the scale set'}: {outcome.sentence}"
+            words = f"{outcome.verb} {name}: {outcome.sentence}"
             failed[outcome.verb] = (reason_of(outcome.error).value, words)
-    return RequestResults(failed, frozenset(accepted), bool(accepted & _CHANGES_OF_VMS))
+        elif outcome.accepted and outcome.verb is Verb.DELETE and name in failed_later:
+            reason, words = failed_later[name]
+            failed[reason] = (reason, f"{name}: {words}")
+        elif outcome.accepted:
+            accepted.add(outcome.verb)
+    # After a failed creation, the next one is only another attempt.
+    attempts = {Verb.CREATE} if report.memory.unavailable or report.memory.half_open else set()
+    has_changed_vms = bool((accepted - attempts) & _CHANGES_OF_VMS)
+    return RequestResults(failed, frozenset(accepted), has_changed_vms)
+
+
+def _failed_after_acceptance(report: PassReport) -> dict[str, tuple[str, str]]:
+    """Return the VMs whose creation or deletion Azure accepted and then failed, with a reason and words. Both are deleted next."""
+    if report.plan is None or report.observed is None:
+        return {}
+    deletes = (step for step in report.plan.deletes if step.reason is Reason.FAILED_CREATE)
+    found = {
+        victim.instance: (Reason.FAILED_CREATE.value, victim.why)
+        for step in deletes
+        for victim in step.victims
+    }
+    for member in report.observed.members if found else ():
+        if member.instance.failure and is_for_capacity(member.instance.failure.code):
+            found.pop(member.name, None)
+    stuck = report.memory.failed_deletes
+    return found | {delete.instance: (Prevented.STUCK.value, delete.detail) for delete in stuck}
 
 
 def _holds_up_fleet(outcome: Outcome) -> bool:

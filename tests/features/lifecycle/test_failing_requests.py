@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import pytest
 
 from controller.engine.daemon.simulation import FleetHistory
 from controller.spec.values import Action
+from providers.base import Failure, ScaleSetSnapshot
 from providers.errors import Conflict, OutcomeUnknown, Rejected, Transient
 from providers.middleware import Middleware
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, quick, vm
 
@@ -19,8 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from controller.core.model.conditions import Condition
+    from controller.engine.system.clock import Clock
     from providers.errors import ProviderError
-    from providers.middleware import Change
+    from providers.middleware import Call, Change
 
 T = TypeVar("T")
 
@@ -32,13 +35,32 @@ SILENCE = OutcomeUnknown("NoAnswer", "The request was not answered.")
 
 @dataclass(eq=False)
 class _Failing(Middleware):
+    """Fails one kind of request. ``fails_later``: a deletion is accepted, and then its VM shows the error."""
+
+    clock: Clock
     kind: str = ""
     error: ProviderError = DENIED
+    fails_later: bool = False
+    _failures: dict[str, Failure] = field(default_factory=dict)
 
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if self.kind in {change.call, *dict(kinds_of(change)).values()}:
-            raise self.error
+            if not self.fails_later:
+                raise self.error
+            failure = Failure(self.error.code, self.error.message, self.clock.now)
+            self._failures |= dict.fromkeys(change.names, failure)
+            return cast("T", None)
         return await call_next()
+
+    async def on_read(self, _call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        found = await call_next()
+        if not isinstance(found, ScaleSetSnapshot):
+            return found
+        shown = (
+            replace(instance, deletion_failure=self._failures.get(instance.name))
+            for instance in found.instances
+        )
+        return replace(found, instances=tuple(shown))
 
 
 class _WatchedFleet(RunningFleet):
@@ -50,7 +72,7 @@ class _WatchedFleet(RunningFleet):
         self.azure.kind, self.azure.error = kind, error
 
     def _connect(self, region: Any) -> _Failing:
-        self.azure = _Failing(SimulatedProvider(region))
+        self.azure = _Failing(SimulatedProvider(region), region.clock)
         return self.azure
 
     def watch(self, minutes: float) -> list[Condition | None]:
@@ -153,3 +175,32 @@ def test_rollback_ends_the_failing_request() -> None:
     web.watch(60)
 
     assert _reasons(web.watch(30)) == {"RolledBack"}
+
+
+def test_deletion_that_always_fails_later() -> None:
+    """Azure accepts each deletion and then fails it, and the fleet is stalled until one succeeds."""
+    web = _WatchedFleet("delete", SERVER_ERROR)
+    web.azure.fails_later, web.pass_seconds = True, 120
+    web.edit(replicas=2)
+    web.watch(40)
+    assert _reasons(web.watch(80)) == {"Stuck"}
+
+    web.azure.kind = ""
+    assert not web.watch(80)[-1]
+    assert len(web.vms) == 2
+
+
+@pytest.mark.parametrize(("times", "reasons"), [(1, {None}), (4, {None, "FailedCreate"})])
+def test_creations_that_keep_hanging(times: int, reasons: set[str | None]) -> None:
+    """One creation that hangs is replaced without a stall. Several in a row are one stall, which ends when a VM serves."""
+    web = _WatchedFleet("", DENIED)
+    web.pass_seconds = 180
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=times),))
+    web.edit(replicas=4)
+
+    stalls = web.watch(40 * times + 20)
+
+    assert _reasons(stalls) == reasons
+    assert len({stalled.since for stalled in stalls if stalled}) <= 1
+    assert web.last.matches_spec
+    assert not stalls[-1]
