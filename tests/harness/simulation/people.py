@@ -137,6 +137,10 @@ class People:
             if needs_template:
                 world.events.correct_template(ref)
             may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
+            # The corrected template gets its turn only within the hour, and the VMs that the limit refuses are missing now.
+            may_need_room |= obstacle == "CostLimit" and bool(
+                self._waiting(ref, Prevented.PER_HOUR)
+            )
             may_need_room |= obstacle == "DomainCap" and (
                 self._keeps_count_of_override(ref) or self._moves_to_degraded_vms(ref)
             )
