@@ -334,10 +334,10 @@ def _with_lost_drains(
     ordered = sorted(
         (vm.name not in stopped, key_of(vm)) for vm in observed.members if vm.name in lost
     )
-    return restoring(records, (key for _, key in ordered))
+    return with_drains_undone(records, (key for _, key in ordered))
 
 
-def restoring(
+def with_drains_undone(
     records: Iterable[DisruptionRecord], keys: Iterable[str]
 ) -> tuple[DisruptionRecord, ...]:
     """Return the records that also undo the drains of these VMs, unless a record accounts for the drain."""

@@ -8,7 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import key_of, restoring, without_traffic
+from controller.core.disruption.disruption_records import (
+    key_of,
+    with_drains_undone,
+    without_traffic,
+)
 from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
 from controller.core.model.serials import LATE_REQUEST, number_of
@@ -21,7 +25,7 @@ if TYPE_CHECKING:
     from controller.core.disruption.disruption_records import DisruptionRecord
 
 
-def with_undoing(
+def with_late_stops_undone(
     context: PlanningContext, records: Sequence[DisruptionRecord]
 ) -> Sequence[DisruptionRecord]:
     """Return the records of a plan, with those that restore the watched VMs that have lost their connections again."""
@@ -36,24 +40,28 @@ def with_undoing(
         for member in context.by_phase.active
         if member.name in stopped - drained and number_of(member) in watched
     )
-    return restoring(records, map(key_of, late))
+    return with_drains_undone(records, map(key_of, late))
 
 
 def watched_after(
     context: PlanningContext, records: Sequence[DisruptionRecord]
 ) -> tuple[tuple[int, datetime], ...]:
     """Return the VMs to watch after a plan that leaves these records, and when their drains were undone."""
+    watched = dict(read_pace(context.observed).undrained)
+    if not (watched or context.disruption_records):
+        return ()
     pools = context.observed.backend_pools.values()
     is_unread = any(pool.error and not pool.is_lasting for pool in pools)
-    watched = {
-        number: since
-        for number, since in read_pace(context.observed).undrained
-        if is_unread or context.now < since + LATE_REQUEST
-    }
-    drained = {record.key for record in records if record.has_no_traffic}
-    for member in context.by_phase.active if context.disruption_records else ():
+    drained = {record.key: record for record in records if record.has_no_traffic}
+    found = {}
+    for member in context.by_phase.active:
+        since, after = watched.get(number_of(member)), drained.get(key_of(member))
         before = context.disruption_records.get(member.name)
-        is_undone = before is not None and before.restoring and before.key not in drained
-        if is_undone and any(pool.enabled.get(member.name) for pool in pools):
-            watched[number_of(member)] = tag_values.next_minute(context.now)
-    return tuple(sorted(watched.items()))
+        is_undone = before is not None and before.restoring and after is None
+        if since is None and is_undone and any(pool.enabled.get(member.name) for pool in pools):
+            since = tag_values.next_minute(context.now)
+        # While the watch itself restores a VM, its entry stays, so that this does not begin another watch.
+        is_open = since and (is_unread or after or context.now < since + LATE_REQUEST)
+        if since and is_open and not (after and after.drained_at):
+            found[number_of(member)] = since
+    return tuple(sorted(found.items()))

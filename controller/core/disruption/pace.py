@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
 
 HOUR = timedelta(hours=1)
+_DAY = timedelta(days=1)
 _PERIOD_MINUTES = 5
 _PERIOD = re.compile(rf"({tag_values.TIME}):(\d{{1,4}})")
 _NOTICED = re.compile(rf"\*{_PERIOD.pattern}")
@@ -172,6 +173,8 @@ def read_pace(observed: Observed) -> Pace:
     streaks = parse_streaks(entries, now)
     sender = next((entry[1] for entry in filter(None, map(_SENDER.fullmatch, entries))), "")
     hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
+    # In a fleet that was suspended meanwhile, a person is the more likely cause of a VM without connections.
+    undrained = tuple((serial, since) for serial, since in undrained if now - since < _DAY)
     times = (periods, refused_at, down, noticed, recovered, unknown)
     return Pace(*times, closed, streaks, unhealthy, sender, hooks, "&" in entries, undrained)
 

@@ -15,6 +15,7 @@ from controller.core.disruption.disruption_records import (
     read_records,
 )
 from controller.core.disruption.outcome import Outcomes
+from controller.core.disruption.pace import read_pace
 from controller.core.disruption.reads import has_lost_tags
 from controller.core.disruption.replacement import outlives_deletion
 from controller.core.disruption.work import is_under_way
@@ -98,7 +99,7 @@ def _excuse_surplus(draft: PlanDraft) -> None:
 
 def _write_tags(outcomes: Outcomes, newly_marked: Sequence[Candidate]) -> None:
     context, draft = outcomes.context, outcomes.draft
-    records = late_stops.with_undoing(context, _all_records(outcomes))
+    records = late_stops.with_late_stops_undone(context, _all_records(outcomes))
     text = format_records(records)
     draft.disruption_tag = None if text == tag_values.read(context.observed, tags.LEAVING) else text
     other_tags = {
@@ -126,8 +127,14 @@ def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
         context.disruption_records[name].key: record
         for name, record in outcomes.disruption_records.items()
     }
-    records = (changed.get(one.key, one) for one in read_records(context.observed))
-    text = format_records(filter(None, records))
+    left = (changed.get(one.key, one) for one in read_records(context.observed))
+    records = late_stops.with_late_stops_undone(context, [record for record in left if record])
+    pace, watched = read_pace(context.observed), late_stops.watched_after(context, records)
+    if watched != pace.undrained:
+        outcomes.draft.records[tags.DISRUPTIONS] = times.fitting(
+            replace(pace, undrained=watched)
+        ).text
+    text = format_records(records)
     outcomes.draft.disruption_tag = (
         None if text == tag_values.read(context.observed, tags.LEAVING) else text
     )

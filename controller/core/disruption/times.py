@@ -60,7 +60,7 @@ def new_tag_value(
         pace = pace.with_marked(scheduled, context.now)
     if ended := _ended_notices(context, records):
         pace = pace.with_noticed(ended, context.now)
-    return _fitting(pace).text
+    return fitting(pace).text
 
 
 def _sender(context: PlanningContext, records: Sequence[DisruptionRecord], stored: str) -> str:
@@ -96,7 +96,7 @@ def _moves_given_up(context: PlanningContext, records: Sequence[DisruptionRecord
     )
 
 
-def _fitting(pace: Pace) -> Pace:
+def fitting(pace: Pace) -> Pace:
     """Leave out watched VMs, drained ones and then the shortest streaks, so that the value needs no more tags than are kept free."""
     while pace.undrained and len(tag_values.split(pace.text)) > _MAX_PARTS:
         pace = replace(pace, undrained=pace.undrained[:-1])

@@ -16,10 +16,21 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model.availability import Phase
-from controller.core.model.conditions import TYPES, WARNING_TYPES, Condition, ConditionStatus
+from controller.core.model.conditions import (
+    ROLLED_BACK,
+    TYPES,
+    WARNING_TYPES,
+    Condition,
+    ConditionStatus,
+)
 from controller.core.model.phrases import some
 from controller.core.status.failing_requests import FailingRequest, RequestResults, failing_after
-from controller.core.status.spec_match import AVAILABILITY_UNKNOWN, DRAINED, INSTANCES_NEED_PERSON
+from controller.core.status.spec_match import (
+    APPROVAL_NEEDED,
+    AVAILABILITY_UNKNOWN,
+    DRAINED,
+    INSTANCES_NEED_PERSON,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -84,7 +95,7 @@ class PassFacts:
     ``freeze`` is set if the spec source freezes the fleet. ``refused`` has conditions that follow from Azure's
     answers to changes, by type; they replace those of the observation. ``scaling`` has the conditions that only
     fleets with ``autoscale`` have. ``inability`` says why this process cannot act on the fleet. ``requests`` is None
-    if the fleet needs none: it has no work left, or this process leaves it alone.
+    if the fleet needs none: it matches its spec, or this process leaves it alone.
     """
 
     digest: str = ""
@@ -225,7 +236,9 @@ def _current(facts: PassFacts, failing: Iterable[FailingRequest]) -> Mapping[str
     """The present conditions by type, without times. Later lines replace conditions of earlier ones."""
     found = _by_type(_observed(facts))
     overdue = next((request for request in failing if request.is_overdue), None)
-    if overdue and facts.status is not None:
+    # These reasons have alerts of their own, and a rollback follows from failed creations.
+    is_explained = found["Stalled"].reason in {APPROVAL_NEEDED, ROLLED_BACK}
+    if overdue and facts.status is not None and not is_explained:
         words = f"each attempt since {overdue.first:%Y-%m-%d %H:%M} UTC has failed: {overdue.error}"
         found |= _by_type([_true("Stalled", StopCause(overdue.reason, words))])
     found |= _by_type([_spec_valid(facts), _throttled(facts)])

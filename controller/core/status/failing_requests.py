@@ -1,6 +1,6 @@
 """Finds a change that Azure fails at every attempt, such as a creation that a policy denies.
 
-A plan cannot show that: it has the step again, as if the fleet were making progress.
+A single plan cannot show that: it has the step again, as if the fleet were making progress.
 """
 
 from __future__ import annotations
@@ -9,33 +9,45 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
-from controller.core.model.unavailable_offerings import LONGEST_DELAY
+from controller.core.model.reasons import Prevented
+from controller.core.status.lasting_waits import next_attempts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
 
-_FORGOTTEN_AFTER = 2 * LONGEST_DELAY
-"""A request that was not repeated for this long is no longer needed."""
+    from controller.core.model.steps import Plan
+
+NEW_VMS = "a new VM"
+"""The subject of all creations, because each attempt can have another name."""
+
+SCALE_SET = "the scale set"
+
+_PAUSES = frozenset({Prevented.REFUSED, Prevented.DRAIN_STUCK, Prevented.STUCK})
+"""What a VM waits for between two attempts."""
 
 
 @dataclass(frozen=True, slots=True)
 class RequestResults:
-    """What became of the requests of one pass. ``failed`` has the reason and the words of an error, by kind of request."""
+    """What became of the requests of one pass, by their subjects: the name of a VM, ``NEW_VMS`` or ``SCALE_SET``.
+
+    ``failed`` has the reason and the words of each error. The subjects in ``undecided`` are between two attempts; it is None
+    if the pass has not got far enough to tell.
+    """
 
     failed: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    accepted: frozenset[str] = frozenset()
+    undecided: frozenset[str] | None = None
     has_changed_vms: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class FailingRequest:
-    """A kind of request that has failed at each attempt from ``first`` to ``last``, while no VM was changed.
+    """The requests for a subject have failed at each attempt from ``first`` to ``last``, while no VM was changed.
 
     ``error`` is the latest one. ``reason`` is that of the first, because an alert begins to wait again when it changes.
     """
 
-    kind: str
+    subject: str
     reason: str
     error: str
     first: datetime
@@ -43,21 +55,31 @@ class FailingRequest:
 
     @property
     def is_overdue(self) -> bool:
-        """Whether it has failed for so long that a person should look."""
+        """Whether they have failed for so long that a person should look."""
         return self.last - self.first >= PROGRESS_DEADLINE
+
+
+def between_attempts(plan: Plan) -> frozenset[str]:
+    """Return the subjects that wait for another attempt, or for the result of one."""
+    waits = [(blocked.instance, blocked) for blocked in plan.obstacles]
+    waits += [(work.instance, work.waits) for work in plan.disruptions if work.waits]
+    paused = {name for name, wait in waits if name and wait.reason in _PAUSES}
+    is_trying = plan.creates or plan.creating or plan.deleting or any(next_attempts(plan))
+    # A replacement is recorded one pass before its successor is requested.
+    awaits_vm = is_trying or bool(plan.leaving)
+    return frozenset((*paused, *plan.deleting, *([NEW_VMS] if awaits_vm else [])))
 
 
 def failing_after(
     before: tuple[FailingRequest, ...], results: RequestResults, now: datetime
 ) -> tuple[FailingRequest, ...]:
     """Return the requests that keep failing after a pass, the oldest first."""
-    succeeded = results.accepted.difference(results.failed)
     failing = {
-        request.kind: request
+        request.subject: request
         for request in (() if results.has_changed_vms else before)
-        if request.kind not in succeeded and now - request.last <= _FORGOTTEN_AFTER
+        if results.undecided is None or request.subject in {*results.undecided, *results.failed}
     }
-    for kind, (reason, error) in results.failed.items():
-        request = failing.get(kind) or FailingRequest(kind, reason, error, first=now, last=now)
-        failing[kind] = replace(request, error=error, last=now)
+    for subject, (reason, error) in results.failed.items():
+        request = failing.get(subject) or FailingRequest(subject, reason, error, now, now)
+        failing[subject] = replace(request, error=error, last=now)
     return tuple(failing.values())

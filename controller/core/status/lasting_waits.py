@@ -50,7 +50,7 @@ def goes_on(plan: Plan, now: datetime) -> bool:
 
     A gate or a job does not count: either may take days.
     """
-    ends = {*(rollout.until for rollout in plan.rollouts), *plan.grace_ends} - _retries(plan)
+    ends = {*(rollout.until for rollout in plan.rollouts), *plan.grace_ends} - next_attempts(plan)
     ends_soon = any(end and end <= now + PROGRESS_DEADLINE for end in ends)
     # A VM that has just failed gets its turn when it has had time to recover.
     free = (
@@ -73,7 +73,7 @@ def awaits_job(plan: Plan) -> bool:
 
 def replaced_later(plan: Plan) -> set[str]:
     """Return the VMs whose replacement waits only for a time, or for other fleets that go on."""
-    no_ends = {None, *_retries(plan)}
+    no_ends = {None, *next_attempts(plan)}
     return {
         work.instance
         for work in plan.disruptions
@@ -226,7 +226,7 @@ def _is_about_creation(context: PlanningContext, plan: Plan) -> bool:
     # Any surplus VM takes the place of one that goes, whether it was created for that or not.
     needs_successor = leaving - context.surplus()
     is_requested = plan.steps or plan.creating or plan.deleting or plan.undeleted_failures
-    return bool(needs_successor or is_requested or _retries(plan))
+    return bool(needs_successor or is_requested or next_attempts(plan))
 
 
 def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
@@ -277,7 +277,7 @@ def _is_explained(plan: Plan) -> bool:
     return needs_person or not will_change(plan)
 
 
-def _retries(plan: Plan) -> set[datetime | None]:
+def next_attempts(plan: Plan) -> set[datetime | None]:
     """Return the next attempts at creations that Azure has refused. They end no wait: there is always another one."""
     uncreated = (blocked for blocked in plan.blocked if blocked.instance is None)
     retries = {blocked.until for blocked in uncreated if blocked.reason not in _POSTPONED}
@@ -287,7 +287,7 @@ def _retries(plan: Plan) -> set[datetime | None]:
 def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
     """Yield the times before which the fleet may go on by itself."""
     ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
-    yield from filter(None, ends - _retries(plan))
+    yield from filter(None, ends - next_attempts(plan))
     # A VM counts again when its unanswered delete request can no longer arrive.
     yield from (sent + LATE_REQUEST for _, sent in context.memory.unanswered_deletes if sent)
     if not _only_tries_again(context, plan):

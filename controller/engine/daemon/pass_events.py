@@ -24,7 +24,7 @@ from controller.core.status.observed_events import (
     rollout_events,
 )
 from controller.core.status.step_reasons import SET, reasons_of
-from controller.engine.daemon.pass_facts import reason_of
+from controller.engine.daemon.error_reasons import reason_of
 from controller.engine.execute.outcome import Verb
 from providers.base import PowerState, Priority
 

@@ -103,9 +103,10 @@ class FleetView:
         """The status in one word; ``NotSeen`` if the fleet could not be observed since."""
         if self.is_outdated:
             return NOT_SEEN
-        known = self.condition_history.conditions if self.condition_history else ()
-        is_stopped = any(one.reason == CHANGES_STOPPED for one in known)
-        return "Stalled" if is_stopped else self.status.summary
+        history = self.condition_history
+        is_stopped = history and any(one.reason == CHANGES_STOPPED for one in history.conditions)
+        keeps_failing = history and any(request.is_overdue for request in history.failing)
+        return "Stalled" if is_stopped or keeps_failing else self.status.summary
 
 
 @dataclass(frozen=True, slots=True)

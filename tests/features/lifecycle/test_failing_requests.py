@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import pytest
 
+from controller.core.disruption import disruption_records
+from controller.core.model import tag_values, tags
 from controller.engine.daemon.simulation import FleetHistory
 from controller.spec.values import Action
 from providers.base import Failure, ScaleSetSnapshot
@@ -16,6 +18,7 @@ from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -41,9 +44,14 @@ class _Failing(Middleware):
     kind: str = ""
     error: ProviderError = DENIED
     fails_later: bool = False
+    loses_next_answer: bool = False
     _failures: dict[str, Failure] = field(default_factory=dict)
 
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        if self.loses_next_answer and "drain" in dict(kinds_of(change)).values():
+            self.loses_next_answer = False
+            await call_next()
+            raise SILENCE
         if self.kind in {change.call, *dict(kinds_of(change)).values()}:
             if not self.fails_later:
                 raise self.error
@@ -86,6 +94,10 @@ class _WatchedFleet(RunningFleet):
             stalled = history.condition_history.condition("Stalled")
             stalls.append(stalled if stalled.status == "True" else None)
         return stalls
+
+
+class _WatchedScalingFleet(_WatchedFleet, ScalingFleet):
+    """The same with ``autoscale``."""
 
 
 def _reasons(stalls: list[Condition | None]) -> set[str | None]:
@@ -204,3 +216,78 @@ def test_creations_that_keep_hanging(times: int, reasons: set[str | None]) -> No
     assert len({stalled.since for stalled in stalls if stalled}) <= 1
     assert web.last.matches_spec
     assert not stalls[-1]
+
+
+def test_hanging_successors_are_one_stall() -> None:
+    """A replacement that is marked again after each hanging creation stays stalled in between."""
+    web = _WatchedFleet("", DENIED)
+    web.pass_seconds = 180
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=9),))
+    web.ask(vm(1))
+    web.watch(80)
+
+    assert _reasons(web.watch(120)) == {"FailedCreate"}
+
+
+def test_refused_drain_that_continues_never_stalls() -> None:
+    """With ``onFailure: Continue``, a scale-in ends by itself at the timeout although the backend pool cannot be changed."""
+    web = _WatchedFleet("drain", DENIED)
+    web.pass_seconds = 120
+    web.edit(replicas=2, drain={"timeoutMinutes": 30})
+
+    stalls = web.watch(44)
+
+    assert web.last.matches_spec
+    assert _reasons(stalls) == {None}
+
+
+def test_denied_warm_vm_stalls_nothing() -> None:
+    """A fleet that is ready is not stalled because its warm pool cannot be filled."""
+    web = _WatchedScalingFleet("create", DENIED, needs=3, autoscale=autoscale(least=3))
+    web.pass_seconds = 180
+    web.edit(autoscale=autoscale(least=3, warm={"members": 1}))
+
+    stalls = web.watch(20)
+
+    assert web.last.status.summary == "Ready"
+    assert _reasons(stalls) == {None}
+
+
+def test_withdrawn_request_ends_the_stall() -> None:
+    """When a person withdraws the failing restart, the fleet is only stalled by the VM that was drained on purpose."""
+    web = _WatchedFleet("restart", BUSY)
+    web.missing, web.pass_seconds = 2, 120
+    web.ask(vm(3), action=Action.DRAIN)
+    web.ask(vm(1), action=Action.RESTART)
+    assert _reasons(web.watch(30)[-1:]) == {"Refused"}
+
+    restarted = (member for member in web.last.observed.members if member.name == vm(1))
+    left = disruption_records.withdraw(tuple(web.disruption_records.values()), restarted)
+    text = disruption_records.format_records(left)
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, text))
+
+    assert _reasons(web.watch(60)[-1:]) == {"InstancesDrained"}
+
+
+def test_two_lost_answers_are_no_stall() -> None:
+    """Azure carries out the drains of two VMs a quarter of an hour apart, and only their answers are lost."""
+    web = _WatchedFleet("", DENIED, update={"maxUnavailable": 2})
+    web.edit(drain={"timeoutMinutes": 60})
+    stalls = []
+    for name in (vm(1), vm(2)):
+        web.ask(name, action=Action.DRAIN)
+        web.azure.loses_next_answer = True
+        stalls += web.watch(15)
+        assert name not in web.serving
+
+    assert "OutcomeUnknown" not in _reasons(stalls)
+
+
+def test_failed_creations_never_hide_the_rollback() -> None:
+    """The pass that rolls a template back reports the rollback, and not the creations that have caused it."""
+    web = _WatchedFleet("", DENIED, update=quick(progressDeadlineMinutes=120))
+    web.pass_seconds = 180
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=2),))
+    web.edit(NEW)
+
+    assert _reasons(web.watch(80)) == {None, "RolledBack"}
