@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
+from controller.core.model.serials import LATE_REQUEST
 from controller.core.protection import approval_tokens
 from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import key_of_pool
@@ -295,10 +296,12 @@ def _added_by_overrides(truth: DisruptionChecker, fleet: Fleet, moment: Moment) 
         for asked in truth.world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ()):
             own = [vm for _, vm in sorted(moment.members.items()) if pool_of(fleet, vm) is pool]
             earlier = [vm.name for vm in own if vm.created_at < asked.since]
+            # A creation that was planned for the override may reach Azure after its end.
+            last = asked.until + LATE_REQUEST.total_seconds()
             created = [
                 vm.name
                 for vm in own
-                if tags.REPLACES not in vm.tags and asked.since <= vm.created_at <= asked.until
+                if tags.REPLACES not in vm.tags and asked.since <= vm.created_at <= last
             ]
             taken = earlier[pool.replicas :] if asked.takes_surplus else []
             # An edit that ends the override may add more VMs in its time.
