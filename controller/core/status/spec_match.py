@@ -271,7 +271,7 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(
             DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
         )
-    in_hand = _in_hand(plan) | _may_be_spared(plan)
+    in_hand = _in_hand(plan) | _may_be_spared(plan) | _may_be_moved(plan)
     stuck = (
         work
         for work in plan.disruptions
@@ -291,6 +291,12 @@ def _may_be_spared(plan: Plan) -> set[str]:
     return {
         work.instance for work in removals if work.reason is Reason.SCALE_IN and work.pool in pools
     }
+
+
+def _may_be_moved(plan: Plan) -> set[str]:
+    """Return the VMs that may go without their work, because a scale-in gives their pool a VM in an emptier domain."""
+    pools = {step.pool for step in plan.creates if step.reason is Reason.SCALE_IN}
+    return {work.instance for work in plan.disruptions if work.pool in pools}
 
 
 def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:

@@ -423,3 +423,16 @@ def test_deep_scale_in_needs_no_cancel() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
     assert sorted(web.names("delete")) == sorted(web.names("drain"))
     assert web.sent("delete")[0].minute >= began + 10
+
+
+def test_moved_lone_vm_needs_no_restart() -> None:
+    """The only VM of a pool cannot be restarted, which stalls nothing while a scale-in replaces it in another zone."""
+    web = RunningFleet(quorum={}, update=quick(), **pools(a=1, b=1, c=2))
+    web.missing = 2
+    web.edit(operations=[{"id": "boot", "do": "Restart", "members": "all"}], **pools(a=1, b=0, c=2))
+
+    web.until(lambda: web.sent("create"))
+    assert web.stalled is None
+
+    web.converge()
+    assert vm(1) not in web.vms
