@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
+_BY_LIKELIHOOD = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
 _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
 _RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
@@ -67,10 +68,10 @@ def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> Non
             outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)
 
 
-def _order(context: PlanningContext, name: str) -> tuple[bool, bool]:
-    """Put marked VMs first, but broken voters before them: the majority was checked without those."""
-    is_doubtful = context.fleet.quorum is not None and context.health[name] is not Answer.YES
-    return not is_doubtful, name not in context.disruption_records
+def _order(context: PlanningContext, name: str) -> tuple[int, bool]:
+    """Put marked VMs first, but voters before them that are less likely to vote: the majority was checked without those."""
+    likelihood = _BY_LIKELIHOOD.index(context.health[name]) if context.fleet.quorum else 0
+    return likelihood, name not in context.disruption_records
 
 
 def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:

@@ -142,3 +142,20 @@ def test_drained_pair_keeps_its_zone() -> None:
     web.edit(replicas=5)
     web.converge()
     assert sorted(web.zones.values()) == [1, 2, 2]
+
+
+def test_broken_voters_leave_before_doubtful_one() -> None:
+    """A drained voter whose health is unknown may be needed for the majority, as long as broken voters are members."""
+    web = RunningFleet(replicas=5, quorum={}, drain={"timeoutMinutes": 3})
+    web.missing = 5
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("drain"))
+    (drained,) = web.names("drain")
+    broken = sorted(web.vms.keys() - {drained})[:2]
+    set_health(web, drained, Health.UNKNOWN)
+    for name in broken:
+        set_health(web, name, Health.UNHEALTHY)
+
+    web.until(lambda: len(web.sent("delete")) == 2)
+
+    assert set(web.names("delete")) == set(broken)
