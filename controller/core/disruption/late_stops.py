@@ -55,13 +55,13 @@ def watched_after(
     drained = {record.key: record for record in records if record.has_no_traffic}
     found = {}
     for member in context.by_phase.active:
-        since, after = watched.get(number_of(member)), drained.get(key_of(member))
+        since, drain_record = watched.get(number_of(member)), drained.get(key_of(member))
         before = context.disruption_records.get(member.name)
-        is_undone = before is not None and before.restoring and after is None
+        is_undone = before is not None and before.restoring and drain_record is None
         if since is None and is_undone and any(pool.enabled.get(member.name) for pool in pools):
             since = tag_values.next_minute(context.now)
         # While the watch itself restores a VM, its entry stays, so that this does not begin another watch.
-        is_open = since and (is_unread or after or context.now < since + LATE_REQUEST)
-        if since and is_open and not (after and after.drained_at):
+        is_watched = since and (is_unread or drain_record or context.now < since + LATE_REQUEST)
+        if since and is_watched and not (drain_record and drain_record.drained_at):
             found[number_of(member)] = since
     return tuple(sorted(found.items()))

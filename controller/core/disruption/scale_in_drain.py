@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
-_BY_LIKELIHOOD = (Answer.NO, Answer.UNKNOWN, Answer.YES)
+_LEAST_HEALTHY_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
 _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
 _RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
@@ -70,8 +70,8 @@ def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> Non
 
 def _order(context: PlanningContext, name: str) -> tuple[int, bool]:
     """Put marked VMs first, but voters before them that are less likely to vote: the majority was checked without those."""
-    likelihood = _BY_LIKELIHOOD.index(context.health[name]) if context.fleet.quorum else 0
-    return likelihood, name not in context.disruption_records
+    health = _LEAST_HEALTHY_FIRST.index(context.health[name]) if context.fleet.quorum else 0
+    return health, name not in context.disruption_records
 
 
 def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
@@ -104,7 +104,7 @@ class _Drainer:
         self._characters = (
             remaining_budget.tag_room(context) - remaining_budget.used_length(context) - sum(new)
         )
-        self._voters = sum(
+        self._is_turn_taken = context.fleet.quorum is not None and any(
             record is not None and is_committed(record)
             for record in outcomes.disruption_records.values()
         )
@@ -113,13 +113,15 @@ class _Drainer:
         """Take the next step of the drain of a VM, and return whether it may be deleted."""
         outcomes, context, member = self._outcomes, self._outcomes.context, one.member
         before = context.disruption_records.get(member.name)
+        # A voter takes the turn also if it needs no drain or has to wait: the majority for the next was checked without it.
+        has_turn, self._is_turn_taken = not self._is_turn_taken, context.fleet.quorum is not None
         if not drain.is_needed(context, member):
             return True
         if before and before.is_by_person and before.is_in_progress(member.instance, context.now):
             # It will need no drain. The record of one would forget who has switched it off, if the scale-in is withdrawn.
             outcomes.add(one, before, Stage.PENDING, _SWITCHING_OFF)
             return False
-        if obstacle := self._obstacle(one, before):
+        if obstacle := self._obstacle(one, before) if has_turn else _ONE_VOTER:
             # Its recorded drain is why it was chosen. Without that, the scale-in would change back to the VM that is returning.
             if before is None or (obstacle is _RETURNING and before.drained_at):
                 outcomes.add(one, before, Stage.PENDING, obstacle)
@@ -151,8 +153,6 @@ class _Drainer:
 
     def _obstacle(self, one: Candidate, before: DisruptionRecord | None) -> Blocked | None:
         context = self._outcomes.context
-        if context.fleet.quorum and self._voters:
-            return _ONE_VOTER
         pool = context.pools.get(one.member.name)
         is_short = None in self._short or (pool is not None and pool.name in self._short)
         has_begun = (
@@ -170,5 +170,4 @@ class _Drainer:
         if length > max(0, self._characters):
             return _NO_ROOM
         self._characters -= length
-        self._voters += 1
         return None

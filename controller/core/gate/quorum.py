@@ -46,6 +46,8 @@ class VotingGroup:
     drained: Mapping[str, Answer]
     joins_by: datetime | None = None
     """When a new voter, if that is the one which is changing, has had its time to be admitted."""
+    undeletable: frozenset[str] = frozenset()
+    """The voters whose deletion Azure has accepted and then failed."""
 
     def other_change(self) -> Blocked | None:
         """Return that a voter is being created or deleted."""
@@ -66,10 +68,13 @@ class VotingGroup:
         return Blocked(Prevented.QUORUM, words) if words else None
 
     def without(self, member: Member) -> VotingGroup:
-        """Return the group after the deletion of a voter."""
+        """Return the group after the deletion of a voter. If that has failed before, no other may rely on it."""
         healthy = self.healthy - (self.serving[member.name] is Answer.YES)
         drained = {name: one for name, one in self.drained.items() if name != member.name}
-        return replace(self, healthy=healthy, left=self.left - 1, drained=drained)
+        changing = self.changing or (member.name if member.name in self.undeletable else "")
+        return replace(
+            self, healthy=healthy, left=self.left - 1, drained=drained, changing=changing
+        )
 
 
 def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGroup:
@@ -84,6 +89,7 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
         left=len(voters),
         changing=changing[0].name if changing else "",
         drained={},
+        undeletable=frozenset(failed.instance for failed in context.memory.failed_deletes),
     )
     if not context.fleet.admit_hook:
         return replace(group, drained=_drained(context, voters))

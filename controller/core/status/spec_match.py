@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.disruptions import Disruption
-    from controller.core.model.observed import Member, Observed
+    from controller.core.model.observed import Member, Observed, UnavailableOffering
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
@@ -271,7 +271,7 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(
             DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
         )
-    in_hand = _in_hand(plan) | _may_be_spared(plan) | _may_be_moved(plan)
+    in_hand = _in_hand(plan) | _may_be_spared(plan) | _may_be_moved(observed, plan)
     stuck = (
         work
         for work in plan.disruptions
@@ -293,10 +293,14 @@ def _may_be_spared(plan: Plan) -> set[str]:
     }
 
 
-def _may_be_moved(plan: Plan) -> set[str]:
+def _may_be_moved(observed: Observed, plan: Plan) -> set[str]:
     """Return the VMs that may go without their work, because a scale-in gives their pool a VM in an emptier domain."""
     pools = {step.pool for step in plan.creates if step.reason is Reason.SCALE_IN}
-    return {work.instance for work in plan.disruptions if work.pool in pools}
+    # After a refusal, the creation is only another attempt.
+    if not pools or _refusals(observed):
+        return set()
+    waiting = (work for work in plan.disruptions if work.pool in pools)
+    return {work.instance for work in waiting if work.waits and work.waits.reason in _BEHIND_OTHERS}
 
 
 def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
@@ -319,17 +323,22 @@ def _long_without_capacity(
     is_trying = plan.creating or plan.creates
     if not (is_short and (is_trying or any(found.reason in REFUSED for found in plan.obstacles))):
         return
-    now = observed.observed_at
-    recorded = unavailable_offerings.decode(tag_values.read(observed, UNAVAILABLE_SIZES), now)
-    # The tag still has a refusal in the pass that sees a new VM run in spite of it.
-    current = unavailable_offerings.in_effect(Memory(unavailable=recorded), observed, now)
-    for refusal in (*current.unavailable, *current.half_open):
+    for refusal in _refusals(observed):
         is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
         if is_old and unavailable_offerings.is_for_capacity(refusal.code):
             place = unavailable_offerings.describe(refusal.zone)
             words = f"no capacity for {refusal.size}{place}, {refusal.failures} times in a row"
             yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)
             return
+
+
+def _refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
+    """Return the failed creations that the scale set records."""
+    now = observed.observed_at
+    recorded = unavailable_offerings.decode(tag_values.read(observed, UNAVAILABLE_SIZES), now)
+    # The tag still has a refusal in the pass that sees a new VM run in spite of it.
+    current = unavailable_offerings.in_effect(Memory(unavailable=recorded), observed, now)
+    return (*current.unavailable, *current.half_open)
 
 
 def _stall_of(work: Disruption, waits: Blocked, now: datetime) -> Mismatch:

@@ -14,10 +14,11 @@ from controller.spec.values import Action
 from providers.base import Failure, ScaleSetSnapshot
 from providers.errors import Conflict, OutcomeUnknown, Rejected, Transient
 from providers.middleware import Middleware
+from providers.operations import PowerOperation
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
-from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
@@ -291,3 +292,47 @@ def test_failed_creations_never_hide_the_rollback() -> None:
     web.edit(NEW)
 
     assert _reasons(web.watch(80)) == {None, "RolledBack"}
+
+
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 2}], ids=["plain", "drain"])
+@pytest.mark.parametrize("left", [{"a": 1, "b": 0}, {"a": 1}], ids=["scale-in", "removed pool"])
+def test_failed_deletion_keeps_the_majority(
+    left: dict[str, int], drain: dict[str, int] | None
+) -> None:
+    """While Azure fails the deletion of a deallocated voter, it is still a member, so both healthy voters are needed."""
+    web = _WatchedFleet("delete", SERVER_ERROR, quorum={}, **pools(a=1, b=2))
+    web.azure.fails_later, web.missing = True, 2
+    broken = min(name for name, found in web.vms.items() if found.tags[tags.POOL] == "b")
+    web.by_hand(broken, PowerOperation.DEALLOCATE)
+    web.skip(3)
+    web.edit(drain=drain, **pools(**left))
+    if web.preview().plan.awaits_approval:
+        web.one_pass()
+        web.approve()
+
+    web.run(20)
+
+    assert set(web.names("drain", "delete")) == {broken}
+
+
+def test_denied_move_is_one_stall() -> None:
+    """A lone VM that can neither be restarted nor moved keeps its fleet stalled, also in the passes that try the move again."""
+    web = _WatchedFleet("create", DENIED, quorum={}, update=quick(), **pools(a=1, b=1, c=2))
+    web.missing, web.pass_seconds = 2, 120
+    web.edit(operations=[{"id": "boot", "do": "Restart", "members": "all"}], **pools(a=1, b=0, c=2))
+    assert web.watch(16)[-1]
+
+    assert None not in _reasons(web.watch(24))
+
+
+def test_undeleted_voter_keeps_its_turn() -> None:
+    """While the deletion of a deallocated voter is denied, no healthy one is drained: a hook may take its vote."""
+    web = _WatchedFleet("delete", DENIED, quorum={})
+    web.missing = 2
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.skip(3)
+    web.edit(replicas=1)
+
+    web.run(8)
+
+    assert not web.sent("drain")
