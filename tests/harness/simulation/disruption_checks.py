@@ -325,7 +325,7 @@ class DisruptionChecker(InvariantChecker):
         is_autoscaled = first.pools[0].autoscale and has_scaled
         was_smaller = any(
             asked.count < pool.replicas and not asked.is_minimum
-            for pool in first.pools
+            for pool in with_most_vms(first, [before]).pools
             for asked in self.world.events.overrides.get((name, first_name(pool.name)), ())
         )
         has_other_count = (
