@@ -157,6 +157,9 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
         for one in selection.active
         if needs_substitute(context, one.candidate.reason, one.record.action)
     ]
+    # A VM whose successor a scale-in drains counts again. Otherwise the successor of another would become the surplus, and back.
+    victims = context.marked_for_scale_in
+    works.sort(key=lambda work: successors(context).get(work.member.name) in victims)
     leaving = _unfit_victims(context) | (_broken_leftovers(context, works) & surplus)
     surplus -= leaving
     room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})

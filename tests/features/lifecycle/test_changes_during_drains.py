@@ -9,7 +9,8 @@ import pytest
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
 from providers.base import Health
-from tests.harness.running_fleet import RunningFleet, quick, template, vm
+from providers.simulated.world.scenario import BadTemplate
+from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -159,3 +160,20 @@ def test_broken_voters_leave_before_doubtful_one() -> None:
     web.until(lambda: len(web.sent("delete")) == 2)
 
     assert set(web.names("delete")) == set(broken)
+
+
+def test_broken_successors_do_not_alternate() -> None:
+    """The count falls while all successors are broken, and the template is corrected: the scale-in stays with the one it has chosen."""
+    update = {"maxSurge": 3, "progressDeadlineMinutes": 60, "steps": []}
+    web = RunningFleet(update=update, drain={"timeoutMinutes": 2})
+    web.scenario(bad_templates=(BadTemplate(image=NEW),))
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("create")) == 3)
+    web.run(6)
+    web.edit(replicas=2)
+    web.one_pass()
+
+    web.edit("3.0.0", update=update | {"maxSurge": 1})
+    web.converge(60)
+
+    assert web.images == {"3.0.0": 2}
