@@ -104,6 +104,7 @@ class _Drainer:
         self._characters = (
             remaining_budget.tag_room(context) - remaining_budget.used_length(context) - sum(new)
         )
+        self._awaits_deletion = False
         self._is_turn_taken = context.fleet.quorum is not None and any(
             record is not None and is_committed(record)
             for record in outcomes.disruption_records.values()
@@ -113,15 +114,16 @@ class _Drainer:
         """Take the next step of the drain of a VM, and return whether it may be deleted."""
         outcomes, context, member = self._outcomes, self._outcomes.context, one.member
         before = context.disruption_records.get(member.name)
-        # A voter takes the turn also if it needs no drain or has to wait: the majority for the next was checked without it.
-        has_turn, self._is_turn_taken = not self._is_turn_taken, context.fleet.quorum is not None
         if not drain.is_needed(context, member):
+            self._awaits_deletion = context.fleet.quorum is not None and context.fleet.count > 0
             return True
+        has_turn = self._take_turn(before)
         if before and before.is_by_person and before.is_in_progress(member.instance, context.now):
             # It will need no drain. The record of one would forget who has switched it off, if the scale-in is withdrawn.
             outcomes.add(one, before, Stage.PENDING, _SWITCHING_OFF)
             return False
-        if obstacle := self._obstacle(one, before) if has_turn else _ONE_VOTER:
+        obstacle = self._obstacle(one, before) if has_turn else _ONE_VOTER
+        if obstacle:
             # Its recorded drain is why it was chosen. Without that, the scale-in would change back to the VM that is returning.
             if before is None or (obstacle is _RETURNING and before.drained_at):
                 outcomes.add(one, before, Stage.PENDING, obstacle)
@@ -138,6 +140,17 @@ class _Drainer:
         outcomes.carry_out(one, state)
         outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.IN_PROGRESS, state.waits)
         return state.waits is None
+
+    def _take_turn(self, before: DisruptionRecord | None) -> bool:
+        """Whether it is the turn of a VM. The majority for a voter was checked without the earlier victims, also those that wait.
+
+        One that needs no drain is deleted first, so it only keeps a drain from beginning.
+        """
+        has_begun = before is not None and before.drained_at is not None
+        if self._is_turn_taken or (self._awaits_deletion and not has_begun):
+            return False
+        self._is_turn_taken = self._outcomes.context.fleet.quorum is not None
+        return True
 
     def _keep_request(self, one: Candidate, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Keep what a person has asked for while the VM waits, because the scale-in may yet choose another one."""

@@ -46,7 +46,7 @@ class VotingGroup:
     drained: Mapping[str, Answer]
     joins_by: datetime | None = None
     """When a new voter, if that is the one which is changing, has had its time to be admitted."""
-    undeletable: frozenset[str] = frozenset()
+    failed_deletions: frozenset[str] = frozenset()
     """The voters whose deletion Azure has accepted and then failed."""
 
     def other_change(self) -> Blocked | None:
@@ -64,17 +64,18 @@ class VotingGroup:
         after = self.without(member)
         # A drain may leave a VM its vote. If this one has one to lose, the other drained ones have theirs, too.
         others = sum(one is Answer.YES for one in after.drained.values()) if is_drained else 0
-        words = _too_few(after.healthy + others, after.left, max(self.desired, self.left * stays))
+        words = _too_few(
+            after.healthy + others, self.left - 1, max(self.desired, self.left * stays)
+        )
         return Blocked(Prevented.QUORUM, words) if words else None
 
     def without(self, member: Member) -> VotingGroup:
-        """Return the group after the deletion of a voter. If that has failed before, no other may rely on it."""
+        """Return the group after the deletion of a voter. If that has failed before, it still counts as a member."""
         healthy = self.healthy - (self.serving[member.name] is Answer.YES)
         drained = {name: one for name, one in self.drained.items() if name != member.name}
-        changing = self.changing or (member.name if member.name in self.undeletable else "")
-        return replace(
-            self, healthy=healthy, left=self.left - 1, drained=drained, changing=changing
-        )
+        stays = self.desired > 0 and member.name in self.failed_deletions
+        left = self.left if stays else self.left - 1
+        return replace(self, healthy=healthy, left=left, drained=drained)
 
 
 def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGroup:
@@ -89,7 +90,7 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
         left=len(voters),
         changing=changing[0].name if changing else "",
         drained={},
-        undeletable=frozenset(failed.instance for failed in context.memory.failed_deletes),
+        failed_deletions=frozenset(failed.instance for failed in context.memory.failed_deletes),
     )
     if not context.fleet.admit_hook:
         return replace(group, drained=_drained(context, voters))

@@ -2,102 +2,27 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING
 
 import pytest
 
 from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
-from controller.engine.daemon.simulation import FleetHistory
 from controller.spec.values import Action
-from providers.base import Failure, ScaleSetSnapshot
-from providers.errors import Conflict, OutcomeUnknown, Rejected, Transient
-from providers.middleware import Middleware
-from providers.operations import PowerOperation
-from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
-from tests.harness.running_fleet import NEW, RunningFleet, kinds_of, pools, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
+from tests.harness.watched_fleet import BUSY, DENIED, SERVER_ERROR, SILENCE, WatchedFleet
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from controller.core.model.conditions import Condition
-    from controller.engine.system.clock import Clock
     from providers.errors import ProviderError
-    from providers.middleware import Call, Change
-
-T = TypeVar("T")
-
-DENIED = Rejected("RequestDisallowedByPolicy", "The resource was disallowed by policy.")
-SERVER_ERROR = Transient("InternalServerError", "An unexpected error has occurred.")
-BUSY = Conflict("AnotherOperationInProgress", "Another operation is in progress.")
-SILENCE = OutcomeUnknown("NoAnswer", "The request was not answered.")
 
 
-@dataclass(eq=False)
-class _Failing(Middleware):
-    """Fails one kind of request. ``fails_later``: a deletion is accepted, and then its VM shows the error."""
-
-    clock: Clock
-    kind: str = ""
-    error: ProviderError = DENIED
-    fails_later: bool = False
-    loses_next_answer: bool = False
-    _failures: dict[str, Failure] = field(default_factory=dict)
-
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
-        if self.loses_next_answer and "drain" in dict(kinds_of(change)).values():
-            self.loses_next_answer = False
-            await call_next()
-            raise SILENCE
-        if self.kind in {change.call, *dict(kinds_of(change)).values()}:
-            if not self.fails_later:
-                raise self.error
-            failure = Failure(self.error.code, self.error.message, self.clock.now)
-            self._failures |= dict.fromkeys(change.names, failure)
-            return cast("T", None)
-        return await call_next()
-
-    async def on_read(self, _call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
-        found = await call_next()
-        if not isinstance(found, ScaleSetSnapshot):
-            return found
-        shown = (
-            replace(instance, deletion_failure=self._failures.get(instance.name))
-            for instance in found.instances
-        )
-        return replace(found, instances=tuple(shown))
-
-
-class _WatchedFleet(RunningFleet):
-    """A fleet with the conditions that a daemon keeps."""
-
-    def __init__(self, kind: str, error: ProviderError, **spec: Any) -> None:
-        self._history: FleetHistory | None = None
-        super().__init__(connect=self._connect, drain={"timeoutMinutes": 2}, **spec)
-        self.azure.kind, self.azure.error = kind, error
-
-    def _connect(self, region: Any) -> _Failing:
-        self.azure = _Failing(SimulatedProvider(region), region.clock)
-        return self.azure
-
-    def watch(self, minutes: float) -> list[Condition | None]:
-        """Make passes for this long, and return ``Stalled`` after each; None where it is not true."""
-        history = self._history = self._history or FleetHistory(self.fleet)
-        history.fleet, first = self.fleet, len(self.passes)
-        self.run(minutes)
-        stalls = []
-        for made in self.passes[first:]:
-            history.add(made.report)
-            stalled = history.condition_history.condition("Stalled")
-            stalls.append(stalled if stalled.status == "True" else None)
-        return stalls
-
-
-class _WatchedScalingFleet(_WatchedFleet, ScalingFleet):
+class _WatchedScalingFleet(WatchedFleet, ScalingFleet):
     """The same with ``autoscale``."""
 
 
@@ -140,7 +65,7 @@ def test_lasting_failure_stalls_the_fleet(
     change: Callable[[RunningFleet], None], kind: str, error: ProviderError, reason: str
 ) -> None:
     """After ten minutes the fleet is stalled with Azure's error, also between attempts, until Azure accepts the request."""
-    web = _WatchedFleet(kind, error)
+    web = WatchedFleet(kind, error)
     change(web)
     assert not any(stalled and "each attempt" in stalled.message for stalled in web.watch(9))
     web.watch(21)
@@ -157,7 +82,7 @@ def test_lasting_failure_stalls_the_fleet(
 
 def test_short_failures_do_not_add_up() -> None:
     """An accepted request ends the count, so that a later failure of its kind gets its own ten minutes."""
-    web = _WatchedFleet("", SERVER_ERROR, update=quick(bake=30))
+    web = WatchedFleet("", SERVER_ERROR, update=quick(bake=30))
     web.edit(NEW)
     stalls = []
     for kind in ("putGroup", "", "putGroup", "", "putGroup"):
@@ -170,7 +95,7 @@ def test_short_failures_do_not_add_up() -> None:
 
 def test_edit_ends_the_stall() -> None:
     """The edit may be the remedy, so the requests for the new spec get ten minutes again."""
-    web = _WatchedFleet("delete", DENIED)
+    web = WatchedFleet("delete", DENIED)
     web.edit(replicas=2)
     assert web.watch(20)[-1]
 
@@ -182,7 +107,7 @@ def test_edit_ends_the_stall() -> None:
 
 def test_rollback_ends_the_failing_request() -> None:
     """When a denied template is rolled back, nothing is tried again, and the stall is about the rollback."""
-    web = _WatchedFleet("create", DENIED, update=quick())
+    web = WatchedFleet("create", DENIED, update=quick())
     web.pass_seconds = 240
     web.edit(NEW)
     web.watch(60)
@@ -192,7 +117,7 @@ def test_rollback_ends_the_failing_request() -> None:
 
 def test_deletion_that_always_fails_later() -> None:
     """Azure accepts each deletion and then fails it, and the fleet is stalled until one succeeds."""
-    web = _WatchedFleet("delete", SERVER_ERROR)
+    web = WatchedFleet("delete", SERVER_ERROR)
     web.azure.fails_later, web.pass_seconds = True, 120
     web.edit(replicas=2)
     web.watch(40)
@@ -206,7 +131,7 @@ def test_deletion_that_always_fails_later() -> None:
 @pytest.mark.parametrize(("times", "reasons"), [(1, {None}), (4, {None, "FailedCreate"})])
 def test_creations_that_keep_hanging(times: int, reasons: set[str | None]) -> None:
     """One creation that hangs is replaced without a stall. Several in a row are one stall, which ends when a VM serves."""
-    web = _WatchedFleet("", DENIED)
+    web = WatchedFleet("", DENIED)
     web.pass_seconds = 180
     web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=times),))
     web.edit(replicas=4)
@@ -221,7 +146,7 @@ def test_creations_that_keep_hanging(times: int, reasons: set[str | None]) -> No
 
 def test_hanging_successors_are_one_stall() -> None:
     """A replacement that is marked again after each hanging creation stays stalled in between."""
-    web = _WatchedFleet("", DENIED)
+    web = WatchedFleet("", DENIED)
     web.pass_seconds = 180
     web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=9),))
     web.ask(vm(1))
@@ -232,7 +157,7 @@ def test_hanging_successors_are_one_stall() -> None:
 
 def test_refused_drain_that_continues_never_stalls() -> None:
     """With ``onFailure: Continue``, a scale-in ends by itself at the timeout although the backend pool cannot be changed."""
-    web = _WatchedFleet("drain", DENIED)
+    web = WatchedFleet("drain", DENIED)
     web.pass_seconds = 120
     web.edit(replicas=2, drain={"timeoutMinutes": 30})
 
@@ -256,7 +181,7 @@ def test_denied_warm_vm_stalls_nothing() -> None:
 
 def test_withdrawn_request_ends_the_stall() -> None:
     """When a person withdraws the failing restart, the fleet is only stalled by the VM that was drained on purpose."""
-    web = _WatchedFleet("restart", BUSY)
+    web = WatchedFleet("restart", BUSY)
     web.missing, web.pass_seconds = 2, 120
     web.ask(vm(3), action=Action.DRAIN)
     web.ask(vm(1), action=Action.RESTART)
@@ -272,7 +197,7 @@ def test_withdrawn_request_ends_the_stall() -> None:
 
 def test_two_lost_answers_are_no_stall() -> None:
     """Azure carries out the drains of two VMs a quarter of an hour apart, and only their answers are lost."""
-    web = _WatchedFleet("", DENIED, update={"maxUnavailable": 2})
+    web = WatchedFleet("", DENIED, update={"maxUnavailable": 2})
     web.edit(drain={"timeoutMinutes": 60})
     stalls = []
     for name in (vm(1), vm(2)):
@@ -286,7 +211,7 @@ def test_two_lost_answers_are_no_stall() -> None:
 
 def test_failed_creations_never_hide_the_rollback() -> None:
     """The pass that rolls a template back reports the rollback, and not the creations that have caused it."""
-    web = _WatchedFleet("", DENIED, update=quick(progressDeadlineMinutes=120))
+    web = WatchedFleet("", DENIED, update=quick(progressDeadlineMinutes=120))
     web.pass_seconds = 180
     web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=2),))
     web.edit(NEW)
@@ -294,45 +219,11 @@ def test_failed_creations_never_hide_the_rollback() -> None:
     assert _reasons(web.watch(80)) == {None, "RolledBack"}
 
 
-@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 2}], ids=["plain", "drain"])
-@pytest.mark.parametrize("left", [{"a": 1, "b": 0}, {"a": 1}], ids=["scale-in", "removed pool"])
-def test_failed_deletion_keeps_the_majority(
-    left: dict[str, int], drain: dict[str, int] | None
-) -> None:
-    """While Azure fails the deletion of a deallocated voter, it is still a member, so both healthy voters are needed."""
-    web = _WatchedFleet("delete", SERVER_ERROR, quorum={}, **pools(a=1, b=2))
-    web.azure.fails_later, web.missing = True, 2
-    broken = min(name for name, found in web.vms.items() if found.tags[tags.POOL] == "b")
-    web.by_hand(broken, PowerOperation.DEALLOCATE)
-    web.skip(3)
-    web.edit(drain=drain, **pools(**left))
-    if web.preview().plan.awaits_approval:
-        web.one_pass()
-        web.approve()
-
-    web.run(20)
-
-    assert set(web.names("drain", "delete")) == {broken}
-
-
 def test_denied_move_is_one_stall() -> None:
     """A lone VM that can neither be restarted nor moved keeps its fleet stalled, also in the passes that try the move again."""
-    web = _WatchedFleet("create", DENIED, quorum={}, update=quick(), **pools(a=1, b=1, c=2))
+    web = WatchedFleet("create", DENIED, quorum={}, update=quick(), **pools(a=1, b=1, c=2))
     web.missing, web.pass_seconds = 2, 120
     web.edit(operations=[{"id": "boot", "do": "Restart", "members": "all"}], **pools(a=1, b=0, c=2))
     assert web.watch(16)[-1]
 
     assert None not in _reasons(web.watch(24))
-
-
-def test_undeleted_voter_keeps_its_turn() -> None:
-    """While the deletion of a deallocated voter is denied, no healthy one is drained: a hook may take its vote."""
-    web = _WatchedFleet("delete", DENIED, quorum={})
-    web.missing = 2
-    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
-    web.skip(3)
-    web.edit(replicas=1)
-
-    web.run(8)
-
-    assert not web.sent("drain")
