@@ -88,7 +88,10 @@ class Ending:
         each_vm = 30 + 900 * world.options.traits.health
         # Repair replaces no VM in its first hour, and stops only after three replacements have failed.
         repairs_in_vain = world.options.traits.repair and Event.LATE_IMAGE in world.events.happened
-        hours = 4 * ("perHour" in update) + 3 * bool(repairs_in_vain)
+        # With ``perHour``, a VM may need one turn for maintenance or an operation, and one for the rollout.
+        most_vms = max(world.checker.most_billed.values(), default=0)
+        paced = max(4, 2 * most_vms / update["perHour"]) if "perHour" in update else 0
+        hours = paced + 3 * bool(repairs_in_vain)
         return 1.5 * longest + each_vm * world.options.max_replicas + 3600 * hours
 
     async def _wait_for_rest(self) -> dict[str, str] | None:
