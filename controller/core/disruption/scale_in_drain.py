@@ -144,13 +144,12 @@ class _Drainer:
     def _take_turn(self, before: DisruptionRecord | None) -> bool:
         """Whether it is the turn of a VM. The majority for a voter was checked without the earlier victims, also those that wait.
 
-        One that needs no drain is deleted first, so it only keeps a drain from beginning.
+        One that needs no drain only keeps a drain from beginning: it is deleted first, or the gate counts it as a member.
         """
         has_begun = before is not None and before.drained_at is not None
-        if self._is_turn_taken or (self._awaits_deletion and not has_begun):
-            return False
+        is_free = not self._is_turn_taken
         self._is_turn_taken = self._outcomes.context.fleet.quorum is not None
-        return True
+        return is_free and (has_begun or not self._awaits_deletion)
 
     def _keep_request(self, one: Candidate, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Keep what a person has asked for while the VM waits, because the scale-in may yet choose another one."""

@@ -111,3 +111,24 @@ def test_undeleted_voter_keeps_its_turn() -> None:
     web.run(8)
 
     assert not web.sent("drain")
+
+
+def test_drained_voter_waits_for_unhealthy() -> None:
+    """A drained voter stays while the majority needs it: one victim cannot be deleted, and an unhealthy one is still there."""
+    web = WatchedFleet("delete", SERVER_ERROR, quorum={}, replicas=5)
+    web.azure.fails_later, web.missing = True, 5
+    web.edit(replicas=2, drain={"timeoutMinutes": 10})
+    if web.preview().plan.awaits_approval:
+        web.one_pass()
+        web.approve()
+    web.run(3)
+    (drained,) = web.names("drain")
+    off, unhealthy, *_ = sorted(web.vms.keys() - {drained})
+    web.by_hand(off, PowerOperation.DEALLOCATE)
+    set_health(web, unhealthy, Health.UNHEALTHY)
+    web.skip(3)
+
+    web.run(20)
+
+    assert unhealthy in web.vms
+    assert drained not in web.names("delete"), web.transcript()
