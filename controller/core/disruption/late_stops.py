@@ -60,8 +60,11 @@ def watched_after(
         is_undone = before is not None and before.restoring and drain_record is None
         if since is None and is_undone and any(pool.enabled.get(member.name) for pool in pools):
             since = tag_values.next_minute(context.now)
+        is_drained_again = drain_record is not None and drain_record.drained_at is not None
+        if since is None or is_drained_again:
+            continue
         # While the watch itself restores a VM, its entry stays, so that this does not begin another watch.
-        is_watched = since and (is_unread or drain_record or context.now < since + LATE_REQUEST)
-        if since and is_watched and not (drain_record and drain_record.drained_at):
+        is_being_restored = drain_record is not None
+        if is_being_restored or is_unread or context.now < since + LATE_REQUEST:
             found[number_of(member)] = since
     return tuple(sorted(found.items()))
