@@ -168,12 +168,8 @@ def moves(
 
     There are none while other VMs change, and at most as many as the surge.
     """
-    # A VM that has a substitute only for a restart keeps its place.
     by_phase, marked = context.by_phase, being_replaced(context)
-    returning = context.decisions.replacing.keys() - marked
-    rule = for_scale_in_of(
-        context, (*active, *(vm for vm in by_phase.active if vm.name in returning))
-    )
+    rule = for_scale_in_of(context, with_restarted(context, active))
     survival = rule.promises.survival(shrinking.name) if rule else None
     is_replacing = context.decisions.replacing and not awaits_move(context, active, shrinking)
     is_changing = by_phase.creating or by_phase.deleting or is_replacing
@@ -189,6 +185,12 @@ def moves(
         if any(room.values()) and rule.left[pool.name] >= pool.count:
             surge = max(1, budget_of(context.fleet, pool).surge)
             yield pool, min(rule.lacking(survival), surge), room
+
+
+def with_restarted(context: PlanningContext, counted: Sequence[Member]) -> Sequence[Member]:
+    """Add the VMs that have a substitute only for a restart. They do not count towards their pools, but keep their places."""
+    restarted = context.decisions.replacing.keys() - being_replaced(context)
+    return (*counted, *(vm for vm in context.by_phase.active if vm.name in restarted))
 
 
 def being_replaced(context: PlanningContext) -> set[str]:

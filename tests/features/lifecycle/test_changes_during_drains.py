@@ -10,7 +10,7 @@ from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
 from providers.base import Health
 from providers.simulated.world.scenario import BadTemplate
-from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -177,3 +177,18 @@ def test_broken_successors_do_not_alternate() -> None:
     web.converge(60)
 
     assert web.images == {"3.0.0": 2}
+
+
+def test_restarted_voter_keeps_its_zone() -> None:
+    """A voter that is marked for a restart still counts in its zone, so the scale-in completes the drain that it has begun."""
+    update = quick(maxSurge=1, maxUnavailable=1)
+    web = RunningFleet(update=update, quorum={}, drain={"timeoutMinutes": 8}, **pools(a=3, b=2))
+    web.edit(**pools(a=1, b=2))
+    web.until(lambda: web.sent("drain"))
+    (victim,) = web.names("drain")
+
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.ask(victim, action=Action.RESTART)
+    web.until(lambda: web.sent("delete"), 15)
+
+    assert [(one.kind, one.name) for one in web.requests] == [("drain", victim), ("delete", victim)]
