@@ -192,3 +192,17 @@ def test_restarted_voter_keeps_its_zone() -> None:
     web.until(lambda: web.sent("delete"), 15)
 
     assert [(one.kind, one.name) for one in web.requests] == [("drain", victim), ("delete", victim)]
+
+
+def test_recorded_drain_waits_for_other_zone() -> None:
+    """A VM is replaced right after its maintenance, while still drained: the VM of another zone keeps its connections meanwhile."""
+    update = quick(maxSurge=1, maxUnavailable=1)
+    web = RunningFleet(replicas=2, update=update, drain={"timeoutMinutes": 5})
+    web.region.offer_maintenance(vm(2))
+    web.edit(NEW)
+
+    web.until(lambda: vm(2) in web.names("delete"))
+
+    assert web.kinds(vm(2)) == ["drain", "performMaintenance", "delete"]
+    assert web.kinds(vm(1)) == []
+    web.converge()
