@@ -169,7 +169,7 @@ def moves(
     There are none while other VMs change, and at most as many as the surge.
     """
     by_phase, marked = context.by_phase, being_replaced(context)
-    rule = for_scale_in_of(context, with_restarted(context, active))
+    rule = for_scale_in_of(context, (*active, *being_restarted(context)))
     survival = rule.promises.survival(shrinking.name) if rule else None
     is_replacing = context.decisions.replacing and not awaits_move(context, active, shrinking)
     is_changing = by_phase.creating or by_phase.deleting or is_replacing
@@ -187,10 +187,10 @@ def moves(
             yield pool, min(rule.lacking(survival), surge), room
 
 
-def with_restarted(context: PlanningContext, counted: Sequence[Member]) -> Sequence[Member]:
-    """Add the VMs that have a substitute only for a restart. They do not count towards their pools, but keep their places."""
-    restarted = context.decisions.replacing.keys() - being_replaced(context)
-    return (*counted, *(vm for vm in context.by_phase.active if vm.name in restarted))
+def being_restarted(context: PlanningContext) -> list[Member]:
+    """Return the VMs that have a substitute only for a restart. They do not count towards their pools, but keep their places."""
+    names = context.decisions.replacing.keys() - being_replaced(context)
+    return [vm for vm in context.by_phase.active if vm.name in names]
 
 
 def being_replaced(context: PlanningContext) -> set[str]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.work import is_overdue
 from controller.core.gate.counts import count_serving
-from controller.core.gate.kept_promises import KeptPromises, for_scale_in_of, with_restarted
+from controller.core.gate.kept_promises import KeptPromises, being_restarted, for_scale_in_of
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
@@ -165,7 +165,8 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     )
     # Without its substitutes, a fleet is what it was before.
     is_as_before = only_substitutes and substitutes.are_all_surplus(context, counted)
-    promises = None if is_as_before else for_scale_in_of(context, with_restarted(context, counted))
+    with_places = (*counted, *being_restarted(context))
+    promises = None if is_as_before else for_scale_in_of(context, with_places)
     ledger = open_ledger(context, (*counted, *replaced))
     # The floor keeps an interrupted VM as if it served. Otherwise the scale-in could delete any VM that a restart, with its lower
     # floor, has taken out, or would take over its drain only to undo it.

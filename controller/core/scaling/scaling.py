@@ -425,6 +425,9 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         unanswered=_requested_before(context),
         ranks=current.ranks,
         drained=context.marked_for_scale_in,
+        restarted={
+            vm.name: vm for vm in context.members_of(pool, kept_promises.being_restarted(context))
+        },
     )
     chosen = victims.choose(selection, units, context.blockers, current.guards)
     # New VMs of other pools are placed as if those that wait for them were already deleted.

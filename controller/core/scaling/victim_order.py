@@ -69,6 +69,7 @@ class VictimSelection:
         now: Time of the plan.
         unanswered: VMs whose deletion was requested, and got no response or failed.
         drained: VMs that are being drained for a scale-in.
+        restarted: VMs that are not among the members, because a substitute stands in during their restart.
         ranks: The ranks found so far, by VM name.
     """
 
@@ -81,6 +82,7 @@ class VictimSelection:
     now: datetime
     unanswered: Collection[str] = ()
     drained: Collection[str] = ()
+    restarted: Mapping[str, Member] = field(default_factory=dict)
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -203,8 +205,8 @@ def _is_substitute(selection: VictimSelection, member: Member) -> bool:
     original = member.instance.tags.get(SUBSTITUTE_FOR)
     if original and (back := selection.by_name.get(original)):
         return selection.topology.domain_of(back) in selection.topology.eligible
-    name = member.instance.tags.get(REPLACES)
-    replaced = selection.by_name.get(name) if name else None
+    name = member.instance.tags.get(REPLACES, "")
+    replaced = selection.by_name.get(name) or selection.restarted.get(name)
     if replaced is None:
         return False
     return is_current(selection, replaced) or not is_current(selection, member)

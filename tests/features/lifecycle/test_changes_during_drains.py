@@ -206,3 +206,19 @@ def test_recorded_drain_waits_for_other_zone() -> None:
     assert web.kinds(vm(2)) == ["drain", "performMaintenance", "delete"]
     assert web.kinds(vm(1)) == []
     web.converge()
+
+
+@pytest.mark.parametrize("before", [5, 7])
+def test_scale_in_beside_restart_stays_even(before: int) -> None:
+    """The count falls during a restart: the substitute goes first, because the VM that it stands in for keeps its zone."""
+    web = RunningFleet(replicas=before, update=quick(maxSurge=1), drain={"timeoutMinutes": 2})
+    originals = set(web.vms)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("drain"))
+
+    web.ceiling = lambda: before + 1
+    web.edit(replicas=3)
+    web.converge()
+
+    assert web.vms.keys() <= originals
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
