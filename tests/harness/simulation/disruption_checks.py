@@ -108,6 +108,7 @@ class DisruptionChecker(InvariantChecker):
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
+        old_vms_seen: Whether each VM of an old set served when a process last read it.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
@@ -133,6 +134,7 @@ class DisruptionChecker(InvariantChecker):
         self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
         self.old_vms_taken: set[str] = set()
+        self.old_vms_seen: dict[tuple[Process | None, str], bool] = {}
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}
@@ -212,7 +214,7 @@ class DisruptionChecker(InvariantChecker):
             progress=self.progress_of(ref),
             set_tags=set_tags,
             roles=roles_of(vms.values(), set_tags),
-            old_vms={vm.name: self.works(vm) and not self._is_drained(vm) for vm in old},
+            old_vms={vm.name: self._serves(vm) for vm in old},
         )
         if world.options.traits.waves and ref == world.refs[0]:
             self._note_untried_images(now)
@@ -340,6 +342,16 @@ class DisruptionChecker(InvariantChecker):
         """Forget the previous pass when the list is answered: a daemon also lists a scale set while a pass is running."""
         super().pass_started(process, ref)
         self._passes.setdefault((process, ref.name), _Pass()).is_over = True
+
+    def old_set_answered(self, process: Process, names: Collection[str]) -> None:
+        """Remember the true state of the VMs of an old set."""
+        old = (vm for ref in self.world.refs for vm in self.members(old_ref(ref)))
+        self.old_vms_seen |= {
+            (process, vm.name): self._serves(vm) for vm in old if vm.name in names
+        }
+
+    def _serves(self, vm: InstanceRecord) -> bool:
+        return self.works(vm) and not self._is_drained(vm)
 
     def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
         """Remember the true state."""

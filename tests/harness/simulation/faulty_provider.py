@@ -16,6 +16,7 @@ from providers import clock_skew
 from providers.base import LockChange, OrphanQuery, ScaleSetRef, ScaleSetSnapshot, TrafficChange
 from providers.errors import Forbidden, ProviderError
 from providers.middleware import Call, Change, Middleware
+from providers.migration import OldSet
 from providers.shielding import shield
 from providers.simulated.world import error_texts
 from tests.harness.simulation.change import Change as CheckedChange
@@ -66,8 +67,15 @@ class FaultyProvider(Middleware):
         return found
 
     async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
-        """Read the catalog. All other reads use ``observe``."""
-        _, found = await self._read(call, None, call_next)
+        """Make a read other than ``observe``, such as that of the catalog."""
+
+        async def read() -> T:
+            found = await call_next()
+            if isinstance(found, OldSet):
+                self._world.checker.old_set_answered(self._process, {vm.name for vm in found.vms})
+            return found
+
+        _, found = await self._read(call, None, read)
         return found
 
     async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:

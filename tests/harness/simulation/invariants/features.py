@@ -35,6 +35,7 @@ from tests.harness.simulation.moments import (
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
+from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -129,8 +130,9 @@ def old_vms_stay_until_replaced(
     name = request.vm.name
     serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
     down = {old for old, serves in moments[-1].old_vms.items() if not serves}
-    # No process can know that a VM has failed since its last observation, unless it has caused that.
-    seen = {old for old, serves in moments[-2].old_vms.items() if serves} - truth.old_vms_taken
+    # No process can know that a VM has failed since it last read the old set, unless it has caused that.
+    seen = {old for old in down if truth.old_vms_seen.get((PROCESS.get(), old))}
+    seen -= truth.old_vms_taken
     serving -= {name, *(down - seen)}
     truth.old_vms_taken.add(name)
     serving |= {new for moment in moments for new in moment.serving}
