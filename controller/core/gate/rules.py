@@ -308,6 +308,8 @@ def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     if ledger.voting_group is None or context.health[proposal.member.name] is Answer.NO:
         return None
     names = [name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN]
+    # The VMs of removed pools are proposed later, so only their records show that it is their turn.
+    names += [vm.name for vm in context.by_phase.outside if vm.name in context.marked_for_scale_in]
     records = filter(None, map(context.disruption_records.get, names))
     if (
         not names

@@ -222,3 +222,20 @@ def test_scale_in_beside_restart_stays_even(before: int) -> None:
 
     assert web.vms.keys() <= originals
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_removed_voter_keeps_its_turn() -> None:
+    """A restart waits for the voter of a removed pool whose drain has begun, so that this one is drained only once."""
+    web = RunningFleet(quorum={}, drain={"timeoutMinutes": 8}, **pools(a=3, b=2))
+    web.missing = 1
+    web.edit(**pools(a=3))
+    web.one_pass()
+    web.approve()
+    web.until(lambda: web.sent("drain"))
+    (removed,) = web.names("drain")
+
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.converge(180)
+
+    assert web.kinds(removed) == ["drain", "delete"]
+    assert "restore" not in [one.kind for one in web.requests if one.name not in web.vms]
