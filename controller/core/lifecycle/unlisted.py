@@ -131,9 +131,13 @@ def remember(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     answered = (
         memory.answered_creates if memory.answered_reservation == observed.reserved_at else ()
     )
+    # The same holds for VMs that this pass adopts.
+    adopted = {name.lower() for name in fleet.adopt}
+    others = (vm for vm in observed.members if not vm.owned) if adopted else ()
+    counted = (*observed.managed, *unclaimed, *(vm for vm in others if vm.name.lower() in adopted))
     return replace(
         memory,
-        members=tuple([member.name for member in (*observed.managed, *unclaimed)]),
+        members=tuple([member.name for member in counted]),
         created=seen_names(fleet, observed, memory.created),
         answered_creates=tuple(name for name in answered if window.is_open(name)),
         all_known_below=window.serials.floor if complete else None,

@@ -229,7 +229,7 @@ class Memory:
         half_open: Refusals that have expired. A single creation tries each of them before others do.
         young_spot: Spot VMs whose disappearance would count as a failed creation.
         orphans_searched_at: When orphaned resources were last searched for.
-        members: Managed VMs at the last observation; None before the first one.
+        members: The VMs that counted at the last observation; None before the first one.
         epoch: Number of the clock in use. It increases when the process adopts another time of day.
         clock_since: When the clock in use was adopted; None if there has been only one.
         created: Names of open serial numbers whose VM was observed at least once.

@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from controller.core.model import tags
+from controller.core.model.steps import Tag
 from controller.engine.execute.outcome import Verb
 from controller.engine.reconciler import run_pass
 from controller.spec.values import DeletionPolicy, Fleet
 from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Rejected
+from providers.operations import TagChange
 from tests.engine.altered_provider import AlteredProvider
 from tests.engine.reconcile_setup import all_passes, converged_provider, names, run, web
 from tests.harness.builders import REF
@@ -309,6 +311,23 @@ def test_adopted_vms_are_read_by_name() -> None:
     report = run(run_pass(fleet, with_short_lists(provider, 0), provider.region.clock))
     assert report.plan is not None
     assert report.plan.creates == ()
+
+
+def test_adoption_outlasts_short_list() -> None:
+    """VMs that a pass has adopted are read by name if the next list lacks them, so none is created in their place."""
+    provider = converged_provider(web(2, name="old"))
+    world, clock = provider.region.world, provider.region.clock
+    key, unused = REF.id.lower(), {tags.SERIALS: "1/1", tags.FLEET: "web"}
+    world.sets[key] = replace(world.sets[key], tags={**world.sets[key].tags, **unused})
+    fleet = web(2, adopt=("old-000001", "old-000002"))
+    for name in fleet.adopt:
+        provider.region.operate(REF, name, TagChange({tags.OWNER: None, tags.FLEET: None}))
+    first = run(run_pass(fleet, provider, clock))
+    assert [step.reason for step in first.plan.steps if isinstance(step, Tag)] == ["Adopt"] * 2
+
+    second = run(run_pass(fleet, with_short_lists(provider, 0), clock, memory=first.memory))
+
+    assert second.plan.creates == ()
 
 
 def test_disks_show_earlier_names() -> None:
