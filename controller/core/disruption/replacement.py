@@ -105,7 +105,9 @@ class _Advancer:
         self._needed_back = self._first_needed_back(works)
 
     def _proposal(self, work: Work) -> Proposal:
-        kind = Kind.DRAINING if is_committed(work.record) else Kind.DISRUPTION
+        is_out = is_under_way(self._context, work.member, work.record)
+        in_service = Kind.RECORDED if is_committed(work.record) else Kind.DISRUPTION
+        kind = Kind.DRAINING if is_out else in_service
         return replace(work.candidate.proposal(kind), action=work.record.action, early=self._early)
 
     def _first_needed_back(self, works: Sequence[Work]) -> Blocked | None:

@@ -30,11 +30,13 @@ class Kind(Flag):
     """The spec no longer has its pool."""
     DISRUPTION = auto()
     """It is marked for a replacement, restart or drain, and still in service."""
+    RECORDED = auto()
+    """Its drain is recorded, and it still has its connections."""
     DRAINING = auto()
     """Its drain has begun. It gets its traffic back if the fleet can no longer do without it."""
 
 
-WORK = Kind.DISRUPTION | Kind.DRAINING
+WORK = Kind.DISRUPTION | Kind.RECORDED | Kind.DRAINING
 """The proposals for marked VMs."""
 
 

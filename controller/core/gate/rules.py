@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import failed_deletions
 from controller.core.disruption.budget import budget_of
-from controller.core.disruption.work import is_overdue, is_under_way, successors
+from controller.core.disruption.work import is_overdue, successors
 from controller.core.gate import floor
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.lifecycle import adoption
@@ -286,11 +286,8 @@ def _one_voter(ledger: Ledger, _: Proposal) -> Blocked | None:
 
 def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """VMs that serve are disrupted in one zone at a time: applications that keep a copy in each tolerate the loss of one."""
-    context, member = ledger.context, proposal.member
-    topology, record = context.topology, context.disruption_records.get(member.name)
-    # A drain that is only recorded gives way to a VM that has not got its traffic back since earlier work.
-    is_out = Kind.DRAINING in proposal.kind and record and is_under_way(context, member, record)
-    if is_out or ledger.counts.serving[member.name] is Answer.NO or topology.kind == REGION:
+    member, topology = proposal.member, ledger.context.topology
+    if ledger.counts.serving[member.name] is Answer.NO or topology.kind == REGION:
         return None
     busy = set(map(topology.domain_of, ledger.out_of_service))
     if ledger.short_domains and floor.is_missed(ledger, member):
@@ -351,10 +348,10 @@ RULES = (
     Rule(_successor_fits, WORK),
     Rule(_successor_in_place, WORK),
     Rule(_own_successor, Kind.DISRUPTION),
-    Rule(_last_proven, Kind.DISRUPTION),
+    Rule(_last_proven, WORK),
     # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
     Rule(_one_voter, Kind.DISRUPTION),
-    Rule(_one_domain, WORK),
+    Rule(_one_domain, Kind.DISRUPTION | Kind.RECORDED),
     Rule(_scale_in_first, Kind.DISRUPTION),
     Rule(_with_its_round, Kind.DISRUPTION),
 )

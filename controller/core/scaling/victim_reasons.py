@@ -87,6 +87,8 @@ class _Explainer:
                 return f"it is not serving ({classify(member.instance, self._selection.now).value})"
             case Tier.SUBSTITUTE if original := member.instance.tags.get(SUBSTITUTE_FOR):
                 return f"it was the substitute for {original} while its zone had failed"
+            case Tier.SUBSTITUTE if member.instance.tags[REPLACES] in self._selection.restarted:
+                return f"it was created only for the restart of {member.instance.tags[REPLACES]}"
             case Tier.SUBSTITUTE:
                 return f"it was created to replace {member.instance.tags[REPLACES]}, which is kept"
             case Tier.OUTSIDE:

@@ -239,3 +239,63 @@ def test_removed_voter_keeps_its_turn() -> None:
 
     assert web.kinds(removed) == ["drain", "delete"]
     assert "restore" not in [one.kind for one in web.requests if one.name not in web.vms]
+
+
+def test_stuck_undo_stops_no_other_drain() -> None:
+    """A VM whose earlier drain a hook cannot undo gets new work: the drain in another zone, which the floor allows, still ends."""
+    busy = {vm(2)}
+
+    def runner(call: HookCall) -> HookResult:
+        is_stuck = call.member == vm(1) and call.phase is HookPhase.CANCEL
+        return HookResult.PENDING if is_stuck or call.member in busy else HookResult.DONE
+
+    web = RunningFleet(
+        hooks={"runner": runner},
+        replicas=6,
+        update=quick(maxSurge=0, maxUnavailable=2),
+        drain={"timeoutMinutes": 30, "hooks": ["runner"]},
+    )
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.run(5)
+    web.ask(vm(2))
+    web.until(lambda: vm(2) in web.names("drain"))
+    web.ask(vm(1))
+    web.run(3)
+    busy.clear()
+
+    web.until(lambda: vm(2) in web.names("delete"))
+
+    assert web.kinds(vm(2)) == ["drain", "delete"]
+
+
+@pytest.mark.parametrize("passes", [0, 2], ids=["recorded", "under way"])
+def test_drain_keeps_last_proven(passes: int) -> None:
+    """The other VM with the earlier template fails during a drain: the last one serves for the bake time."""
+    update = quick(maxSurge=2, steps=[{"members": 2, "bakeMinutes": 60}])
+    web = RunningFleet(
+        replicas=2, placement={"zones": ["1"]}, update=update, drain={"timeoutMinutes": 5}
+    )
+    web.edit(NEW)
+    web.until(lambda: vm(1) in web.disruption_records and web.disruption_records[vm(1)].drained_at)
+    web.run(passes)
+
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(15)
+
+    assert vm(1) in web.serving
+    web.converge()
+
+
+def test_named_vm_is_not_called_kept() -> None:
+    """The VM that is being restarted is named in ``scaleIn.remove``: its substitute goes too, and no plan says that it is kept."""
+    web = RunningFleet(replicas=5, update=quick(maxSurge=1), drain={"timeoutMinutes": 2})
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("drain"))
+    (named,) = web.names("drain")
+
+    web.edit(replicas=4, scaleIn={"remove": [named]})
+    web.until(lambda: named in web.names("delete"))
+
+    reasons = {one.why for made in web.passes for one in made.report.plan.disruptions}
+    assert f"it was created only for the restart of {named}" in reasons
