@@ -52,6 +52,7 @@ from tests.harness.simulation.moments import (
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
+from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
@@ -90,6 +91,8 @@ class _Pass:
 
     moments: list[Moment] = field(default_factory=list)
     taken: set[str] = field(default_factory=set)
+    old_serving: frozenset[str] = frozenset()
+    """The VMs of a migration's old set that served when the pass last read it."""
     is_over: bool = False
 
 
@@ -108,7 +111,6 @@ class DisruptionChecker(InvariantChecker):
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
-        old_vms_seen: Whether each VM of an old set served when a process last read it.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the first VM of each slot.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
@@ -134,7 +136,6 @@ class DisruptionChecker(InvariantChecker):
         self.first_on_record: dict[tuple[str, str], float] = {}
         self.deletions_requested: set[str] = set()
         self.old_vms_taken: set[str] = set()
-        self.old_vms_seen: dict[tuple[Process | None, str], bool] = {}
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}
@@ -345,10 +346,14 @@ class DisruptionChecker(InvariantChecker):
 
     def old_set_answered(self, process: Process, names: Collection[str]) -> None:
         """Remember the true state of the VMs of an old set."""
-        old = (vm for ref in self.world.refs for vm in self.members(old_ref(ref)))
-        self.old_vms_seen |= {
-            (process, vm.name): self._serves(vm) for vm in old if vm.name in names
-        }
+        for ref in self.world.refs:
+            read = [vm for vm in self.members(old_ref(ref)) if vm.name in names]
+            if read and (this := self._passes.get((process, ref.name))):
+                this.old_serving = frozenset(vm.name for vm in read if self._serves(vm))
+
+    def old_vms_seen(self, ref: ScaleSetRef) -> frozenset[str]:
+        """Return the VMs of an old set that served when the current pass last read it."""
+        return self._passes[PROCESS.get(), ref.name].old_serving
 
     def _serves(self, vm: InstanceRecord) -> bool:
         return self.works(vm) and not self._is_drained(vm)

@@ -35,7 +35,6 @@ from tests.harness.simulation.moments import (
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
-from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -131,8 +130,7 @@ def old_vms_stay_until_replaced(
     serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
     down = {old for old, serves in moments[-1].old_vms.items() if not serves}
     # No process can know that a VM has failed since it last read the old set, unless it has caused that.
-    seen = {old for old in down if truth.old_vms_seen.get((PROCESS.get(), old))}
-    seen -= truth.old_vms_taken
+    seen = truth.old_vms_seen(change.ref) - truth.old_vms_taken
     serving -= {name, *(down - seen)}
     truth.old_vms_taken.add(name)
     serving |= {new for moment in moments for new in moment.serving}
