@@ -8,7 +8,7 @@ import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
-from providers.base import Health
+from providers.base import Health, Priority
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -299,3 +299,22 @@ def test_named_vm_is_not_called_kept() -> None:
 
     reasons = {one.why for made in web.passes for one in made.report.plan.disruptions}
     assert f"it was created only for the restart of {named}" in reasons
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_replacement_in_scale_in_keeps_base(*, is_restarted: bool) -> None:
+    """A person replaces a Regular VM while the count falls: no surplus Spot VM takes its place."""
+    web = RunningFleet(
+        replicas=5, spot={"baseRegular": 2}, update=quick(maxSurge=1), drain={"timeoutMinutes": 2}
+    )
+    web.ceiling = lambda: 6
+    if is_restarted:
+        web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+        web.until(lambda: web.sent("drain"))
+
+    web.ask(vm(1))
+    web.edit(replicas=2)
+    web.converge()
+
+    assert vm(1) not in web.vms
+    assert [record.priority for record in web.vms.values()] == [Priority.REGULAR] * 2
