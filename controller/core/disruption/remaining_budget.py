@@ -90,6 +90,19 @@ def _waits_for_job(context: PlanningContext, work: Work) -> bool:
     return is_closed and must_be_idle(context, work.candidate, work.record)
 
 
+def _deferred_requests(context: PlanningContext) -> Counter[str | None]:
+    """Count the requests whose VMs a scale-in drains, by pool and for the fleet (None). They keep their places in the budget.
+
+    Work that took one could make the scale-in give the VM back, lose the place to its request, and get it again, for ever.
+    """
+    return Counter(
+        key
+        for name, record in context.records_in_force.items()
+        if record.deferred and name in context.pools and not is_overdue(context, record)
+        for key in (context.pools[name].name, None)
+    )
+
+
 def tag_room(context: PlanningContext) -> int:
     """Return how many characters the records may have. The entries at the ends of its parts leave some unused."""
     found = context.observed.scale_set.tags if context.observed.scale_set else {}
@@ -140,6 +153,7 @@ class RemainingBudget:
         # VMs that are down have as many places of their own, so that they never wait for work that waits for them.
         self._left_for_down = self._left.copy()
         self._closed: Counter[str | None] = Counter()
+        self._deferred = _deferred_requests(context)
         self._starting = Counter(context.pools[one.name].name for one in context.by_phase.creating)
         self._surplus = context.surplus()
         self._substitutes = Counter(
@@ -235,8 +249,11 @@ class RemainingBudget:
         is_unprotected = (
             one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES
         )
-        if is_unprotected and self._places(one, None)[pool] <= self._starting[pool]:
-            return _STARTING
+        places = self._places(one, None)
+        is_starting = is_unprotected and places[pool] <= self._starting[pool]
+        is_reserved = any(0 < places[key] <= self._deferred[key] for key in (pool, None))
+        if is_starting or (one.is_scheduled and is_reserved):
+            return _STARTING if is_starting else _FULL
         if self._surplus[pool] > 0 and (unfit := _unfit_surplus(context, one)):
             return unfit
         before = context.disruption_records.get(one.member.name)

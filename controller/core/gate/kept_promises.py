@@ -15,7 +15,7 @@ from controller.core.disruption.budget import budget_of
 from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.vacated import read_vacated
@@ -23,7 +23,6 @@ from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
 from controller.core.rollout.failures import grace_period
 from controller.core.scaling.substitutes import find_doubles
-from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -169,7 +168,11 @@ def moves(
     There are none while other VMs change, and at most as many as the surge.
     """
     by_phase, marked = context.by_phase, being_replaced(context)
-    rule = for_scale_in_of(context, (*active, *being_restarted(context)))
+    # A VM keeps its place until its replacement is recorded.
+    returning = context.decisions.replacing.keys() - marked
+    rule = for_scale_in_of(
+        context, (*active, *(vm for vm in by_phase.active if vm.name in returning))
+    )
     survival = rule.promises.survival(shrinking.name) if rule else None
     is_replacing = context.decisions.replacing and not awaits_move(context, active, shrinking)
     is_changing = by_phase.creating or by_phase.deleting or is_replacing
@@ -189,17 +192,13 @@ def moves(
 
 def being_restarted(context: PlanningContext) -> list[Member]:
     """Return the VMs that have a substitute only for a restart. They do not count towards their pools, but keep their places."""
-    names = context.decisions.replacing.keys() - being_replaced(context)
-    return [vm for vm in context.by_phase.active if vm.name in names]
+    replacing = context.decisions.replacing
+    return [vm for vm in context.by_phase.active if replacing.get(vm.name) in PLANNED_RESTARTS]
 
 
 def being_replaced(context: PlanningContext) -> set[str]:
     """Return the VMs that the scale set has marked for a replacement."""
-    return {
-        name
-        for name, record in context.records_in_force.items()
-        if record.action is Action.REPLACE and not record.waits
-    }
+    return {name for name, record in context.records_in_force.items() if record.asks_for_successor}
 
 
 def needing_moves(context: PlanningContext, pool: Pool, *, without: Collection[str]) -> str | None:

@@ -318,3 +318,33 @@ def test_replacement_in_scale_in_keeps_base(*, is_restarted: bool) -> None:
 
     assert vm(1) not in web.vms
     assert [record.priority for record in web.vms.values()] == [Priority.REGULAR] * 2
+
+
+def test_victim_has_no_successor() -> None:
+    """A scale-in drains a VM that still has the substitute of its restart: the rollout takes that for no successor, and both end."""
+    web = RunningFleet(replicas=4, update=quick(bake=0, maxSurge=2), drain={"timeoutMinutes": 6})
+    web.edit(
+        operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}],
+        placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(2)].zone]},
+    )
+    web.until(lambda: web.sent("restart"))
+
+    web.edit(NEW, replicas=3)
+    web.converge()
+
+    assert web.images == {NEW: 3}
+
+
+def test_deferred_request_keeps_its_place() -> None:
+    """A restart is requested for the victim of a scale-in while a rollout begins: they do not take turns for ever."""
+    update = quick(bake=0, maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(update=update, drain={"timeoutMinutes": 8})
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("drain"))
+    (victim,) = web.names("drain")
+
+    web.ask(victim, action=Action.RESTART)
+    web.edit(NEW)
+    web.converge()
+
+    assert web.kinds(victim) == ["drain", "delete"]
