@@ -220,9 +220,9 @@ PHASES = (
     # --- The fleet as a whole ---
     # Before all phases that continue or end disruption records.
     PlanPhase(
-        "store the records of lost drains",
+        "store lost records again",
         Mode.FROZEN | Mode.DELETING | Mode.NORMAL,
-        record_updates.keep_lost_drains,
+        record_updates.keep_lost_records,
     ),
     PlanPhase("grow a frozen fleet", Mode.FROZEN, frozen.only_grow),
     PlanPhase(

@@ -76,12 +76,16 @@ def _report_unreadable_locks(draft: PlanDraft) -> None:
             draft.blocked.append(replace(disruption.waits, instance=disruption.instance))
 
 
-def keep_lost_drains(context: PlanningContext, draft: PlanDraft) -> None:
-    """Store the records that were made up for lost ones. The next pass cannot, because this one writes the other tags."""
-    if has_lost_tags(context.observed):
-        text = format_records(read_records(context.observed))
-        if text != tag_values.read(context.observed, tags.LEAVING):
-            draft.disruption_tag = text
+def keep_lost_records(context: PlanningContext, draft: PlanDraft) -> None:
+    """Store what was made up for lost records of drains and operations. The next pass cannot, because this one writes the other tags."""
+    if not has_lost_tags(context.observed):
+        return
+    text = format_records(read_records(context.observed))
+    if text != tag_values.read(context.observed, tags.LEAVING):
+        draft.disruption_tag = text
+    reach = operations.new_tag_value(context, draft)
+    if reach != tag_values.read(context.observed, tags.OPERATIONS):
+        draft.records[tags.OPERATIONS] = reach
 
 
 def _excuse_surplus(draft: PlanDraft) -> None:

@@ -292,6 +292,19 @@ def test_frozen_fleet_only_grows() -> None:
     assert (web.recorded(), {one.kind for one in web.requests}) == (6, {"create", "install"})
 
 
+def test_frozen_fleet_repeats_no_operation() -> None:
+    """An operation that has ended is not repeated if the scale set loses its tags while the fleet is frozen."""
+    web = at(3)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
+    web.converge()
+    web.write_tags({})
+    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
+    web.until(lambda: len(web.serving) == 4)
+    web.fleet = replace(web.fleet, is_frozen=False)
+    web.run(30)
+    assert web.names("restart") == [vm(1), vm(2), vm(3)]
+
+
 def test_frozen_fleet_is_not_claimed() -> None:
     """A19: A daemon that grows a frozen fleet does not record itself as its manager, so another one can take it over."""
     web = at(3)
