@@ -158,6 +158,19 @@ def test_rollback_keeps_serving_vms() -> None:
 
 
 @pytest.mark.slow
+def test_revert_without_working_vm_is_not_done() -> None:
+    """An edit that is reverted to a template with which no VM has ever worked ends no rollout as done."""
+    web = RunningFleet(replicas=0, update=quick(), template=template(NEW))
+    web.scenario(bad_templates=(BAD,))
+    web.edit(replicas=3)
+    web.run(3)
+    web.edit(image=OLD)
+    web.one_pass()
+    web.edit(image=NEW)
+    web.run(10)
+    assert (web.serving, web.states) == (set(), {"Idle", "Rolling"})
+
+
 def test_undo_after_the_end() -> None:
     """``undo`` after a complete rollout returns to the template before it."""
     web = RunningFleet(replicas=2, update=quick())
