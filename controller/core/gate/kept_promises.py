@@ -196,6 +196,18 @@ def being_restarted(context: PlanningContext) -> list[Member]:
     return [vm for vm in context.by_phase.active if replacing.get(vm.name) in PLANNED_RESTARTS]
 
 
+def after_restarts(
+    context: PlanningContext, pool: Pool, counted: Sequence[Member]
+) -> Sequence[Member]:
+    """Return the ``counted`` VMs with those of a pool that are being restarted in place of their substitutes, which do not stay."""
+    restarted = context.members_of(pool, being_restarted(context))
+    if not restarted:
+        return counted
+    doubles = find_doubles(context, [*context.members_of(pool, counted), *restarted])
+    returning = dict(zip(doubles, restarted, strict=False))
+    return [returning.get(vm.name, vm) for vm in counted]
+
+
 def being_replaced(context: PlanningContext) -> set[str]:
     """Return the VMs that the scale set has marked for a replacement."""
     return {name for name, record in context.records_in_force.items() if record.asks_for_successor}

@@ -546,12 +546,12 @@ def _place(
 def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[PlacementChoice]) -> Layout:
     """Return the distribution of a pool, with the VMs that were placed ``before``."""
     context = current.context
-    layout = context.layout(pool, current.active, current.others(pool))
+    staying = kept_promises.after_restarts(context, pool, current.active)
+    layout = context.layout(pool, staying, current.others(pool))
     if context.decisions.replacing:
         # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
-        replaced = (
-            one for one in context.by_phase.active if one.name in context.decisions.replacing
-        )
+        apart = context.decisions.replacing.keys() - {vm.name for vm in staying}
+        replaced = (one for one in context.by_phase.active if one.name in apart)
         leaving = context.members_of(pool, replaced)
         # A successor belongs to the VM in its domain. With another priority, the withdrawal of one could cost the Regular base.
         regular = (vm for vm in leaving if pool.spot and vm.instance.priority is Priority.REGULAR)

@@ -348,3 +348,17 @@ def test_deferred_request_keeps_its_place() -> None:
     web.converge()
 
     assert web.kinds(victim) == ["drain", "delete"]
+
+
+@pytest.mark.parametrize(("before", "after"), [(2, 3), (4, 6), (5, 7)])
+def test_scale_out_beside_restart_is_even(before: int, after: int) -> None:
+    """New VMs are spread around a VM that is being restarted, and not around its substitute, which is deleted afterwards."""
+    web = RunningFleet(replicas=before, update=quick(maxSurge=1), drain={"timeoutMinutes": 1})
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(replicas=after)
+    web.converge()
+
+    counts = [web.zones[zone] for zone in "123"]
+    assert max(counts) - min(counts) <= 1
