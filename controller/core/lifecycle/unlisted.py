@@ -50,7 +50,7 @@ def names_to_read(fleet: Fleet, observed: Observed, memory: Memory) -> tuple[str
     since = (
         member_name(fleet.vm_prefix, number) for number in _serials_since(fleet, observed, memory)
     )
-    known = fleet.adopt if memory.members is None else memory.members
+    known = (*(memory.members or ()), *(name for name in fleet.adopt if name not in memory.adopt))
     unlisted = (name for name in (*known, *since) if name.lower() not in listed)
     names = (*missing_names(fleet, observed), *_deleting(observed), *unlisted)
     return tuple({name.lower(): name for name in names}.values())
@@ -138,6 +138,7 @@ def remember(fleet: Fleet, observed: Observed, memory: Memory) -> Memory:
     return replace(
         memory,
         members=tuple([member.name for member in counted]),
+        adopt=frozenset(fleet.adopt),
         created=seen_names(fleet, observed, memory.created),
         answered_creates=tuple(name for name in answered if window.is_open(name)),
         all_known_below=window.serials.floor if complete else None,

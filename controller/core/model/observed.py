@@ -230,6 +230,7 @@ class Memory:
         young_spot: Spot VMs whose disappearance would count as a failed creation.
         orphans_searched_at: When orphaned resources were last searched for.
         members: The VMs that counted at the last observation; None before the first one.
+        adopt: The names in ``spec.adopt`` then. A new one is read by name if the list lacks it.
         epoch: Number of the clock in use. It increases when the process adopts another time of day.
         clock_since: When the clock in use was adopted; None if there has been only one.
         created: Names of open serial numbers whose VM was observed at least once.
@@ -279,6 +280,7 @@ class Memory:
     half_open: tuple[UnavailableOffering, ...] = ()
     orphans_searched_at: datetime | None = None
     members: tuple[str, ...] | None = None
+    adopt: frozenset[str] = field(default=frozenset(), kw_only=True)
     epoch: int = 0
     clock_since: datetime | None = None
     created: tuple[str, ...] = ()

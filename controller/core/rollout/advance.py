@@ -209,12 +209,11 @@ def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Pr
 
 
 def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether an edit was reverted to a template with which no VM serves, and has left no VM to change."""
-    is_revert = progress.good == progress.target and not (progress.oldest or progress.has_earlier)
-    if progress.state is not State.ROLLING or progress.has_failed or not is_revert:
+    """Whether an edit was reverted to a template that was never tried, and has left no VM to change."""
+    if progress.state is not State.ROLLING or progress.has_failed or not progress.is_revert:
         return False
     is_over = not members.outdated(context, pool, progress)
-    return is_over and not members.has_served(context, pool, pool)
+    return is_over and members.is_good_untried(context, pool, progress)
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

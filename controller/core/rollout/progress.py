@@ -179,6 +179,11 @@ class Progress:
         return self.good not in {"", self.target} or self.changes_image
 
     @property
+    def is_revert(self) -> bool:
+        """Whether the spec is back at the template to return to, with no restart and no other version of its image."""
+        return self.good == self.target and not (self.oldest or self.has_earlier)
+
+    @property
     def is_untried(self) -> bool:
         """Whether no VM has served with the template of the spec, and no rollout tries it."""
         return self.state is State.IDLE and self.is_new

@@ -338,3 +338,19 @@ def test_disks_show_earlier_names() -> None:
     report = run(run_pass(renamed, with_short_lists(provider, 0), provider.region.clock))
     assert report.plan is not None
     assert report.plan.creates == ()
+
+
+def test_vm_named_for_adoption_outlasts_short_list() -> None:
+    """A running process reads a VM by name that the spec newly adopts and the list lacks."""
+    provider = converged_provider(web(2, name="old"))
+    world, clock = provider.region.world, provider.region.clock
+    key, unused = REF.id.lower(), {tags.SERIALS: "1/1", tags.FLEET: "web"}
+    world.sets[key] = replace(world.sets[key], tags={**world.sets[key].tags, **unused})
+    fleet = web(2, adopt=("old-000001", "old-000002"))
+    for name in fleet.adopt:
+        provider.region.operate(REF, name, TagChange({tags.OWNER: None, tags.FLEET: None}))
+    first = run(run_pass(web(0), provider, clock))
+
+    second = run(run_pass(fleet, with_short_lists(provider, 0), clock, memory=first.memory))
+
+    assert second.plan.creates == ()
