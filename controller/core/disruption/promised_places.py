@@ -362,15 +362,20 @@ def _lasting(context: PlanningContext) -> Counts:
 
 @once_per_context
 def _helpers(context: PlanningContext) -> Sequence[Member]:
-    """Return the surplus VMs that were created for another one which is not being replaced, as during an operation."""
-    gone = {*context.lost, *_successors(context)}
+    """Return the surplus VMs that were created for another one which is not being replaced, or has a later successor."""
+    successors = _successors(context)
+    gone = {*context.lost, *successors}
     vms = [vm for vm in context.by_phase.active if vm.name not in gone]
     originals = {vm.name for vm in vms} - kept_promises.being_replaced(context)
+
+    def is_helper(vm: Member) -> bool:
+        original = vm.instance.tags.get(tags.REPLACES, "")
+        return original in originals or successors.get(original, vm) is not vm
+
     found: list[Member] = []
     for pool in context.fleet.pools:
         own = context.members_of(pool, reversed(vms))
-        helpers = [vm for vm in own if vm.instance.tags.get(tags.REPLACES) in originals]
-        found += helpers[: _surplus(context, pool)]
+        found += [vm for vm in own if is_helper(vm)][: _surplus(context, pool)]
     return found
 
 

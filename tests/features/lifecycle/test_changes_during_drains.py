@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
 from providers.base import Health, Priority
@@ -362,3 +363,24 @@ def test_scale_out_beside_restart_is_even(before: int, after: int) -> None:
 
     counts = [web.zones[zone] for zone in "123"]
     assert max(counts) - min(counts) <= 1
+
+
+def test_earlier_substitute_takes_no_place() -> None:
+    """A silent VM and its substitute are both outdated: their one successor stays, and is not deleted and created for ever."""
+    web = RunningFleet(
+        **pools(a=4, b=1), update=quick(bake=0, maxSurge=2), drain={"timeoutMinutes": 3}
+    )
+    web.missing = 4
+    (silent,) = (name for name, found in web.vms.items() if found.tags[tags.POOL] == "b")
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["1"]})
+    set_health(web, silent, Health.UNKNOWN)
+    web.region.offer_maintenance(silent)
+    web.until(lambda: web.sent("performMaintenance"))
+    web.run(30)
+    web.forget()
+    web.scenario(bad_templates=(BadTemplate(image=NEW),))
+
+    web.edit(pools=[*pools(a=4)["pools"], *pools(NEW, b=1)["pools"]])
+    web.until(lambda: "RolledBack" in web.states, minutes=90)
+
+    assert len(web.sent("create")) == 2
