@@ -170,6 +170,12 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
                 ended, state=State.ROLLING, step=0, is_new=progress.is_new, oldest=oldest
             )
         return replace(ended, step=len(context.fleet.update.steps) + 1)
+    if _is_back_unproven(context, pool, progress):
+        return replace(progress.as_idle(is_new=progress.is_new), image=progress.image)
+    return _after_failures_and_steps(context, pool, progress)
+
+
+def _after_failures_and_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     progress = failures.after_template_is_found(context, progress)
     if progress.pause:
         return replace(progress, serving_since=None)
@@ -193,6 +199,19 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
         return False
     is_full = 0 < pool.count <= len(members.active(context, pool))
     return is_full and not members.are_all_adopted(context, pool)
+
+
+def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a revert has no VM left to change, and none that serves or is about to. The pool is then as before the edit."""
+    if progress.state is not State.ROLLING or progress.has_failed or not progress.is_revert:
+        return False
+    if members.outdated(context, pool, progress) or members.has_served(context, pool, pool):
+        return False
+    present = members.active(context, pool)
+    is_starting = any(context.availability[vm.name].is_starting for vm in present)
+    return 0 < pool.count <= len(present) and not (
+        is_starting or failures.failing(context, pool, progress)
+    )
 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

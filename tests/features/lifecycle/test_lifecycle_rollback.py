@@ -168,7 +168,7 @@ def test_revert_without_working_vm_is_not_done() -> None:
     web.one_pass()
     web.edit(image=NEW)
     web.run(10)
-    assert (web.serving, web.states) == (set(), {"Idle", "Rolling"})
+    assert (web.serving, web.rollout.state, web.states) == (set(), "Idle", {"Idle", "Rolling"})
 
 
 def test_undo_after_the_end() -> None:
