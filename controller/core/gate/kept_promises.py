@@ -46,7 +46,7 @@ class KeptPromises:
     """The VMs that are left, while a scale-in chooses which ones it deletes.
 
     ``places`` has the pool and domain of the VMs that may stay; ``present`` counts them, and ``working`` those that are known to
-    work. VMs in ``scaleIn.remove`` will not stay, and count only among all that are ``left``.
+    work. Helpers and VMs in ``scaleIn.remove`` will not stay, and count only among all that are ``left``.
     """
 
     context: PlanningContext
@@ -123,12 +123,13 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         if name not in failing
     ]
     named = {name.lower() for name in fleet.scale_in.remove}
+    helpers = _helpers(context, active, named)
     working = [member.name for member in active if context.health[member.name] is Answer.YES]
     newest = max(working, default="")
     places = {
         member.name: (_pool_name(context, member), context.topology.domain_of(member))
         for member in active
-        if member.name.lower() not in named
+        if member.name.lower() not in named and member.name not in helpers
         if not is_broken(context, member) or (member.name > newest and _is_young(context, member))
     }
     return KeptPromises(
@@ -139,6 +140,22 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         working=Counter(places[name] for name in working if name in places),
         left=Counter(name for vm in active for name in (_pool_name(context, vm), None)),
     )
+
+
+def _helpers(context: PlanningContext, vms: Sequence[Member], named: Collection[str]) -> set[str]:
+    """Return the surplus VMs that were created for one which stays. The scale-in deletes them whatever their domains."""
+    leaving, found = being_replaced(context), set[str]()
+    for pool in context.fleet.pools:
+        members = context.members_of(pool, vms)
+        surplus = len(members) - pool.count
+        doubles = find_doubles(context, members) if surplus > 0 else {}
+        staying = {
+            vm.name
+            for vm in (members if doubles else ())
+            if not (vm.name in leaving or vm.name.lower() in named or is_broken(context, vm))
+        }
+        found.update([name for name, stays in doubles.items() if stays in staying][:surplus])
+    return found
 
 
 def _has_promise(fleet: Fleet) -> bool:

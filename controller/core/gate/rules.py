@@ -300,13 +300,15 @@ def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """While a scale-in drains or deletes a voter, no work on another one that may vote begins."""
+    """While a scale-in drains a VM, no work begins that would undo that: on another voter, or on one of the wanted VMs."""
     context = ledger.context
-    if ledger.voting_group is None or context.health[proposal.member.name] is Answer.NO:
+    has_turns = ledger.voting_group is not None or context.fleet.drain is not None
+    if not has_turns or context.health[proposal.member.name] is Answer.NO:
         return None
     names = [name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN]
     # The VMs of removed pools are proposed later, so only their records show that it is their turn.
-    names += [vm.name for vm in context.by_phase.outside if vm.name in context.marked_for_scale_in]
+    outside = context.by_phase.outside if ledger.voting_group else ()
+    names += [vm.name for vm in outside if vm.name in context.marked_for_scale_in]
     records = filter(None, map(context.disruption_records.get, names))
     if (
         not names
@@ -314,8 +316,16 @@ def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         or any(is_overdue(context, rec) for rec in records)
     ):
         return None
-    words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
-    return Blocked(Prevented.QUORUM, words)
+    if ledger.voting_group is not None:
+        words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
+        return Blocked(Prevented.QUORUM, words)
+    working = [name for name in names if context.health[name] is not Answer.NO]
+    if not (
+        working and ledger.counts.shortage(proposal.member, lambda pool, _: ledger.wanted[pool])
+    ):
+        return None
+    words = f"a scale-in deletes {working[0]} first, and needs all other VMs to serve until then"
+    return Blocked(Prevented.BUDGET, words)
 
 
 def _with_its_round(ledger: Ledger, proposal: Proposal) -> Blocked | None:

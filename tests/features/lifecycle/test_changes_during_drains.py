@@ -9,7 +9,7 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
-from providers.base import Health, Priority
+from providers.base import Health, PowerOperation, Priority
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -384,3 +384,57 @@ def test_earlier_substitute_takes_no_place() -> None:
     web.until(lambda: "RolledBack" in web.states, minutes=90)
 
     assert len(web.sent("create")) == 2
+
+
+def test_restart_waits_for_a_scale_in() -> None:
+    """A restart that ``maxUnavailable`` allows begins only after the drain of a scale-in, which it would undo."""
+    web = RunningFleet(replicas=4, update=quick(maxUnavailable=1), drain={"timeoutMinutes": 8})
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+    (victim,) = web.names("drain")
+
+    other = min(web.serving)
+    web.ask(other, action=Action.RESTART)
+    web.converge()
+
+    assert web.names("drain", "delete", "restart") == [victim, victim, other, other]
+
+
+def test_surplus_slots_take_no_turns() -> None:
+    """Of two surplus slots that are offered maintenance, one must stay for a stopped VM: the other is deleted."""
+    disks = [{"lun": 0, "sizeGiB": 32, "storageAccountType": "Premium_LRS"}]
+    web = RunningFleet(
+        replicas=5,
+        identity={},
+        template=template(dataDisks=disks),
+        update=quick(maxUnavailable=1),
+        drain={"timeoutMinutes": 6},
+    )
+    web.missing = 1
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+    web.region.offer_maintenance(vm(4))
+    web.region.offer_maintenance(vm(5))
+
+    web.until(lambda: web.sent("delete"))
+
+    assert web.sent("restore") == []
+
+
+def test_helper_holds_no_zone_for_quorum() -> None:
+    """Voters are scaled in during a restart: those that stay are in three zones without the substitute, which is deleted later."""
+    web = RunningFleet(
+        **pools(a=2, b=3),
+        update=quick(maxSurge=1, maxUnavailable=0),
+        quorum={"zoneLossSafe": "Warn"},
+        drain={"timeoutMinutes": 6},
+    )
+    web.region.offer_maintenance(vm(2))
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(**pools(a=2, b=1))
+    web.ask(vm(2), action=Action.RESTART)
+    web.converge(minutes=240)
+
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
