@@ -184,6 +184,12 @@ class Placement:
     max_percent_per_domain: int | None = None
     min_domains: int = 1
 
+    def cap(self, count: int) -> int | None:
+        """Return how many VMs one domain may have in a fleet of ``count``; None without a limit."""
+        percent = self.max_percent_per_domain
+        caps = (self.max_per_domain, None if percent is None else -(-count * percent // 100))
+        return min((cap for cap in caps if cap is not None), default=None)
+
 
 @dataclass(frozen=True, slots=True)
 class SizeChoice:

@@ -139,6 +139,15 @@ def _waits_for_successor(
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 
+def is_capped_everywhere(context: PlanningContext, member: Member) -> bool:
+    """Whether the cap on VMs leaves no domain for the successor that a VM lacks, not even its own."""
+    cap = context.fleet.placement.cap(context.fleet.count)
+    if cap is None or member.name in _successors(context):
+        return False
+    others = _promises(context).by_domain(_staying(context) - _count(context, [member]), None)
+    return all(others[domain] >= cap for domain in context.topology.eligible)
+
+
 def _surplus(context: PlanningContext, pool: Pool) -> int:
     """Count the VMs that would take the places of others instead of successors."""
     return max(0, _total(_standing(context), pool) - pool.count)

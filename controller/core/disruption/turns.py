@@ -14,6 +14,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.order import in_order, state_rank
 from controller.core.disruption.outdated import is_long_unhealthy
+from controller.core.disruption.promised_places import is_capped_everywhere
 from controller.core.disruption.work import is_committed, is_under_way, needs_substitute
 from controller.core.gate import floor
 from controller.core.gate.ledger import open_ledger
@@ -109,7 +110,8 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     worst_first = state_rank(context, member) if is_down else 0
     is_surplus = has_surplus_slot(context.fleet, member.instance)
     is_whole = not members.is_half_changed(member)
-    return not is_changing, is_surplus, not is_down, worst_first, is_whole, not is_marked
+    is_capped = is_capped_everywhere(context, member)
+    return not is_changing, is_surplus, is_capped, not is_down, worst_first, is_whole, not is_marked
 
 
 def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:

@@ -597,11 +597,8 @@ def _with_address(current: _Round, pool: Pool, units: int) -> tuple[int, Blocked
 def _domain_room(current: _Round) -> dict[str, int]:
     """Return how many more VMs each domain may get under the caps of the spec; empty without caps."""
     context = current.context
-    where = context.fleet.placement
-    caps = [where.max_per_domain] if where.max_per_domain is not None else []
-    if where.max_percent_per_domain is not None:
-        caps.append(-(-context.fleet.count * where.max_percent_per_domain // 100))
-    if not caps:
+    cap = context.fleet.placement.cap(context.fleet.count)
+    if cap is None:
         return {}
     # Unlike for the spread, VMs that wait for others to serve count until they are deleted.
     deleted = _victims(current.changes)
@@ -614,4 +611,4 @@ def _domain_room(current: _Round) -> dict[str, int]:
     for change in current.changes:
         if change.placed:
             present.update(choice.cell.domain for choice in change.placed.choices)
-    return {name: max(0, min(caps) - present[name]) for name in context.topology.eligible}
+    return {name: max(0, cap - present[name]) for name in context.topology.eligible}

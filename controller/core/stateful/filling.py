@@ -225,9 +225,7 @@ def _late_request(context: PlanningContext, inventory: Inventory) -> Blocked | N
 
 
 def _room(context: PlanningContext, present: Counter[str]) -> dict[str, int]:
-    where = context.fleet.placement
-    caps = [] if where.max_per_domain is None else [where.max_per_domain]
-    if where.max_percent_per_domain is not None:
-        caps.append(-(-context.fleet.count * where.max_percent_per_domain // 100))
-    eligible = context.topology.eligible if caps else ()
-    return {name: max(0, min(caps) - present[name]) for name in eligible}
+    cap = context.fleet.placement.cap(context.fleet.count)
+    if cap is None:
+        return {}
+    return {name: max(0, cap - present[name]) for name in context.topology.eligible}

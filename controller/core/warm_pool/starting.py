@@ -272,15 +272,15 @@ def _fits(context: PlanningContext, domains: Counter[str], member: Member) -> bo
 
 
 def _is_below_caps(context: PlanningContext, domains: Counter[str], member: Member) -> bool:
-    where, name = context.fleet.placement, context.topology.domain_of(member)
-    percent = where.max_percent_per_domain
-    caps = (where.max_per_domain, percent and -(-context.fleet.count * percent // 100))
+    cap, name = context.fleet.placement.cap(context.fleet.count), context.topology.domain_of(member)
+    if not cap:
+        return True
     other_pools = sum(
         context.topology.domain_of(one) == name
         and context.pool_of(one) is not context.pool_of(member)
-        for one in (context.by_phase.active if any(caps) else ())
+        for one in context.by_phase.active
     )
-    return all(domains[name] + other_pools < cap for cap in caps if cap)
+    return domains[name] + other_pools < cap
 
 
 def _bring_in(warm_draft: WarmPoolDraft, member: Member) -> None:
