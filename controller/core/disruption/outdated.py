@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.work import has_substitutes
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
@@ -157,7 +158,10 @@ def with_permitted_template(context: PlanningContext, candidate: Candidate) -> C
     has_successor = any(
         other.instance.tags.get(REPLACES) == member.name for other in context.by_phase.active
     )
-    if waits_anyway or has_successor:
+    # A process that has the template may be going on with the substitute of other work, which a scale-in here would take away.
+    pool = context.pools[member.name]
+    is_halted = has_begun and candidate.effect is Effect.HALTS and has_substitutes(context, pool)
+    if waits_anyway or has_successor or is_halted:
         return candidate
     return candidate.hindered(missing, Effect.FORBIDS, needs_person=missing.until is None)
 

@@ -166,6 +166,20 @@ def test_rollback_with_drains_ends() -> None:
     assert (web.images, web.disruption_records) == ({OLD: 2}, {})
 
 
+def test_rollback_keeps_substitute_of_a_restart() -> None:
+    """A rollback goes on with the substitute of a restart: the process without the earlier template does not take that for surplus."""
+    web = _undone_with_drains()
+    web.until(lambda: web.images == {OLD: 1, NEW: 1})
+    web.edit(operations=[RESTART | {"members": [max(web.vms)]}])
+    web.until(lambda: web.sent("restart"))
+    substitute, (outdated,) = max(web.vms), web.preview().plan.rolling
+    web.until(lambda: outdated in web.disruption_records)
+
+    run(web, two(web, 0, are_daemons=True)[::-1], 0, minutes=25)
+
+    assert (web.images, web.disruption_records, substitute in web.vms) == ({OLD: 2}, {}, True)
+
+
 def test_abandoned_drain_is_undone() -> None:
     """If the process with the earlier template never continues the drain that it has recorded, the other one undoes it."""
     web = _undone_with_drains()
