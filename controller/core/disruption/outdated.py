@@ -159,11 +159,18 @@ def with_permitted_template(context: PlanningContext, candidate: Candidate) -> C
         other.instance.tags.get(REPLACES) == member.name for other in context.by_phase.active
     )
     # A process that has the template may be going on with the substitute of other work, which a scale-in here would take away.
-    pool = context.pools[member.name]
-    is_halted = has_begun and candidate.effect is Effect.HALTS and has_substitutes(context, pool)
-    if waits_anyway or has_successor or is_halted:
+    is_halted = has_begun and candidate.effect is Effect.HALTS
+    if waits_anyway or has_successor or (is_halted and _has_stand_ins(context, member)):
         return candidate
     return candidate.hindered(missing, Effect.FORBIDS, needs_person=missing.until is None)
+
+
+def _has_stand_ins(context: PlanningContext, member: Member) -> bool:
+    """Whether the pool of a VM has substitutes, and a surplus VM for each one that is being replaced."""
+    pool, records = context.pools[member.name], context.records_in_force
+    own = (records.get(vm.name) for vm in members.active(context, pool))
+    replaced = sum(record.asks_for_successor for record in own if record)
+    return has_substitutes(context, pool) and replaced <= context.surplus()[pool.name]
 
 
 def after_rollout(context: PlanningContext, candidate: Candidate) -> Candidate:

@@ -27,6 +27,7 @@ from controller.core.protection import disruption_blockers, limits
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.protection.creation_stop import incomplete_template
 from controller.core.stateful.names import has_surplus_slot
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -300,15 +301,13 @@ def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """While a scale-in drains a VM, no work begins that would undo that: on another voter, or on one of the wanted VMs."""
+    """While a scale-in drains or deletes a voter, no work on another one that may vote begins."""
     context = ledger.context
-    has_turns = ledger.voting_group is not None or context.fleet.drain is not None
-    if not has_turns or context.health[proposal.member.name] is Answer.NO:
+    if ledger.voting_group is None or context.health[proposal.member.name] is Answer.NO:
         return None
     names = [name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN]
     # The VMs of removed pools are proposed later, so only their records show that it is their turn.
-    outside = context.by_phase.outside if ledger.voting_group else ()
-    names += [vm.name for vm in outside if vm.name in context.marked_for_scale_in]
+    names += [vm.name for vm in context.by_phase.outside if vm.name in context.marked_for_scale_in]
     records = filter(None, map(context.disruption_records.get, names))
     if (
         not names
@@ -316,16 +315,26 @@ def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         or any(is_overdue(context, rec) for rec in records)
     ):
         return None
-    if ledger.voting_group is not None:
-        words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
-        return Blocked(Prevented.QUORUM, words)
-    working = [name for name in names if context.health[name] is not Answer.NO]
-    if not (
-        working and ledger.counts.shortage(proposal.member, lambda pool, _: ledger.wanted[pool])
-    ):
+    words = f"a scale-in deletes {names[0]} first; only one voter may change at a time"
+    return Blocked(Prevented.QUORUM, words)
+
+
+def _keeps_drain_of_scale_in(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+    """No work begins that would make a scale-in undo its drain: they could take turns for ever. A drain by a person takes no turns."""
+    context, member = ledger.context, proposal.member
+    if proposal.action is Action.DRAIN or context.health[member.name] is Answer.NO:
         return None
-    words = f"a scale-in deletes {working[0]} first, and needs all other VMs to serve until then"
-    return Blocked(Prevented.BUDGET, words)
+    victims = sorted(
+        name
+        for name in context.marked_for_scale_in & ledger.admitted.keys()
+        if context.health[name] is not Answer.NO
+        if not is_overdue(context, context.disruption_records[name])
+    )
+    if not victims or is_scale_in_unapproved(context):
+        return None
+    words = f"a scale-in deletes {victims[0]} first, and needs all other VMs to serve until then"
+    is_needed = ledger.counts.shortage(member, lambda pool, _: ledger.wanted[pool])
+    return Blocked(Prevented.BUDGET, words) if is_needed else None
 
 
 def _with_its_round(ledger: Ledger, proposal: Proposal) -> Blocked | None:
@@ -363,6 +372,7 @@ RULES = (
     Rule(_one_voter, Kind.DISRUPTION),
     Rule(_one_domain, Kind.DISRUPTION | Kind.RECORDED),
     Rule(_scale_in_first, Kind.DISRUPTION),
+    Rule(_keeps_drain_of_scale_in, Kind.DISRUPTION),
     Rule(_with_its_round, Kind.DISRUPTION),
 )
 """The plan shows the first objection."""

@@ -301,8 +301,13 @@ def _plan(
 
 
 def _present(context: PlanningContext, active: Sequence[Member]) -> dict[str, Counter[str]]:
-    pools = context.fleet.pools
-    return {pool.name: context.domains(context.members_of(pool, active)) for pool in pools}
+    return {pool.name: _lasting(context, pool, active) for pool in context.fleet.pools}
+
+
+def _lasting(context: PlanningContext, pool: Pool, active: Sequence[Member]) -> Counter[str]:
+    """Count the VMs of a pool by domain, with those that are being restarted in place of their substitutes."""
+    staying = kept_promises.after_restarts(context, pool, active)
+    return context.domains(context.members_of(pool, staying))
 
 
 def _new_round(
@@ -341,7 +346,8 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
     present = current.context.domains(members)
-    change = _shrink(current, pool, -missing) if missing else PoolChange(pool, present, present)
+    after = _lasting(current.context, pool, current.active)
+    change = _shrink(current, pool, -missing) if missing else PoolChange(pool, after, present)
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
         return change
@@ -607,7 +613,10 @@ def _domain_room(current: _Round) -> dict[str, int]:
         # A voter is never deleted early. In a complete group, the next one to go shares its place, as in a replacement.
         leaving = [vm.name for last in current.scale_ins.values() for vm in last.change.leaving]
         deleted = deleted or set(leaving[:1])
-    present = context.domains(one for one in current.active if one.name not in deleted)
+    staying: Sequence[Member] = [one for one in current.active if one.name not in deleted]
+    for pool in context.fleet.pools:
+        staying = kept_promises.after_restarts(context, pool, staying)
+    present = context.domains(staying)
     for change in current.changes:
         if change.placed:
             present.update(choice.cell.domain for choice in change.placed.choices)

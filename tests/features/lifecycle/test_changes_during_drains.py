@@ -365,6 +365,39 @@ def test_scale_out_beside_restart_is_even(before: int, after: int) -> None:
     assert max(counts) - min(counts) <= 1
 
 
+@pytest.mark.parametrize(("before", "restarted"), [(4, 1), (5, 1), (5, 2)])
+def test_scale_out_beside_restart_keeps_cap(before: int, restarted: int) -> None:
+    """A VM that is being restarted counts against ``maxPerZone`` in place of its substitute."""
+    web = RunningFleet(
+        replicas=before,
+        placement={"zones": ["1", "2", "3"], "maxPerZone": 2},
+        update=quick(maxSurge=1),
+        drain={"timeoutMinutes": 1},
+    )
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(restarted)]}])
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(replicas=6)
+    web.converge()
+
+    assert web.zones == {"1": 2, "2": 2, "3": 2}
+
+
+@pytest.mark.parametrize(
+    ("a", "b", "after", "restarted"), [(1, 1, 2, 1), (2, 2, 4, 2), (2, 3, 4, 1)]
+)
+def test_other_pool_grows_around_restart(a: int, b: int, after: int, restarted: int) -> None:
+    """One pool grows while a VM of another is restarted: the fleet is even when the substitute is gone."""
+    web = RunningFleet(**pools(a=a, b=b), update=quick(maxSurge=1), drain={"timeoutMinutes": 1})
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(restarted)]}])
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(**pools(a=a, b=after))
+    web.converge()
+
+    assert web.zones == dict.fromkeys("123", (a + after) // 3)
+
+
 def test_earlier_substitute_takes_no_place() -> None:
     """A silent VM and its substitute are both outdated: their one successor stays, and is not deleted and created for ever."""
     web = RunningFleet(
@@ -398,6 +431,28 @@ def test_restart_waits_for_a_scale_in() -> None:
     web.converge()
 
     assert web.names("drain", "delete", "restart") == [victim, victim, other, other]
+
+
+def test_scale_in_without_room_holds_nothing() -> None:
+    """Requested restarts fill ``evenkeel-leaving``: they do not wait for the scale-in that waits for room in that tag."""
+    web = RunningFleet(replicas=80, update=quick(0, maxUnavailable=70), drain={"timeoutMinutes": 2})
+    web.ask(*web.vms, action=Action.RESTART)
+    web.edit(replicas=79)
+
+    web.until(lambda: web.sent("delete"), minutes=30)
+
+
+def test_requested_drain_waits_for_no_scale_in() -> None:
+    """A person takes a VM out of service at once, although a scale-in has hours left to drain another."""
+    web = RunningFleet(replicas=4, update=quick(maxUnavailable=1), drain={"timeoutMinutes": 600})
+    web.missing = 1
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+
+    other = min(web.serving)
+    web.ask(other, action=Action.DRAIN)
+
+    web.until(lambda: other not in web.serving, minutes=15)
 
 
 def test_surplus_slots_take_no_turns() -> None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import pytest
 
 from controller.core.model import tags
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller
@@ -178,6 +179,36 @@ def test_rollback_keeps_substitute_of_a_restart() -> None:
     run(web, two(web, 0, are_daemons=True)[::-1], 0, minutes=25)
 
     assert (web.images, web.disruption_records, substitute in web.vms) == ({OLD: 2}, {}, True)
+
+
+def test_no_deletion_without_earlier_template() -> None:
+    """The earlier template is lost while a rollback drains two VMs: only the one that has a successor is deleted."""
+    busy: set[str] = set()
+
+    def runner(call: HookCall) -> HookResult:
+        is_busy = call.member in busy and call.phase is not HookPhase.CANCEL
+        return HookResult.PENDING if is_busy else HookResult.DONE
+
+    web = RunningFleet(
+        hooks={"runner": runner},
+        placement={"zones": ["1"]},
+        update=quick(0, maxSurge=1, maxUnavailable=1),
+        drain={"timeoutMinutes": 30, "hooks": ["runner"]},
+    )
+    web.edit(NEW)
+    web.converge()
+    web.command("undo")
+    web.forget()
+    busy.update(web.vms)
+    web.until(lambda: len(web.sent("drain")) == 2)
+    web.run(1)
+
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    busy.clear()
+    web.run(20)
+
+    assert len(web.serving) == 3, web.transcript()
 
 
 def test_abandoned_drain_is_undone() -> None:
