@@ -45,10 +45,12 @@ class _Unchecked(RunningFleet):
 class TangledFleet:
     """One run. ``story`` says what was drawn."""
 
+    _COUNTS: tuple[tuple[int, ...], ...] = ((2,), (3,), (3,), (4,), (1, 1), (2, 1), (1, 2), (2, 2))
+
     def __init__(self, seed: int) -> None:
         self._rng = rng = random.Random(seed)
         self._has_slots = rng.random() < 0.15
-        self._counts = rng.choice([(2,), (3,), (3,), (4,), (1, 1), (2, 1), (1, 2), (2, 2)])
+        self._counts = rng.choice(self._COUNTS)
         self._images = ["1.0.0"] * len(self._counts)
         self._are_new_silent = False
         self._seen: set[str] = set()
@@ -60,6 +62,23 @@ class TangledFleet:
 
     def faults(self) -> Iterator[str]:
         """Tangle the work, and yield what is wrong when it rests, before and after the obstacles are removed."""
+        for event, passes in self._events():
+            self._tell(event)
+            for minutes in passes:
+                self._pass(minutes)
+        yield from self._rest()
+        if self.web.last.converged:
+            return
+        self._tell(self._remove_obstacles)
+        yield from self._rest()
+        if self.web.plan.creates:
+            # The delay after the last refusal has only just ended.
+            yield from self._rest()
+        if not (self.web.last.converged or self._is_too_small):
+            yield f"without obstacles it is stalled: {self.web.stalled}"
+
+    def _events(self) -> Iterator[tuple[Callable[[], object], list[int]]]:
+        """Yield each event with the minutes before each pass that follows it."""
         rng = self._rng
         work = (
             self._edit_image,
@@ -83,19 +102,7 @@ class TangledFleet:
         drawn = rng.choices(work, k=rng.randint(2, 3)) + rng.choices(obstacles, k=rng.randint(1, 3))
         rng.shuffle(drawn)
         for event in drawn:
-            self._tell(event)
-            for _ in range(rng.choice([0, 1, 2, 4])):
-                self._pass(2)
-        yield from self._rest()
-        if self.web.last.converged:
-            return
-        self._tell(self._remove_obstacles)
-        yield from self._rest()
-        if self.web.plan.creates:
-            # The delay after the last refusal has only just ended.
-            yield from self._rest()
-        if not (self.web.last.converged or self._is_too_small):
-            yield f"without obstacles it is stalled: {self.web.stalled}"
+            yield event, [2] * rng.choice([0, 1, 2, 4])
 
     def _blocks(self) -> dict[str, Any]:
         rng = self._rng
@@ -265,3 +272,67 @@ class TangledFleet:
         ):
             self._images = ["9.0.0"] * len(self._images)
             web.edit(**self._pools())
+
+
+class DrainingFleet(TangledFleet):
+    """A run with a scale-in, whose events follow each other within a drain and mostly hit marked VMs."""
+
+    _COUNTS = ((3,), (4,), (5,), (5,), (6,), (2, 1), (2, 2), (3, 2), (2, 3))
+
+    def _blocks(self) -> dict[str, Any]:
+        return super()._blocks() | {"drain": {"timeoutMinutes": self._rng.choice([1, 3, 6])}}
+
+    def _events(self) -> Iterator[tuple[Callable[[], object], list[int]]]:
+        rng = self._rng
+        work = (
+            self._ask,
+            self._ask,
+            self._offer_maintenance,
+            self._add_operation,
+            self._edit_image,
+            self._scale,
+        )
+        changes = (
+            self._sicken,
+            self._silence,
+            self._stop,
+            self._hold,
+            self._cure,
+            self.web.new_process,
+        )
+        drawn = [
+            self._scale_in,
+            *rng.choices(work, k=rng.randint(1, 3)),
+            *rng.choices(changes, k=rng.randint(1, 3)),
+        ]
+        rng.shuffle(drawn)
+        for event in drawn:
+            yield event, [1] * rng.choice([0, 1, 2, 3, 4, 6])
+
+    def _pass(self, minutes: int) -> None:
+        super()._pass(minutes)
+        if self.web.plan.awaits_approval:
+            self.web.approve()
+
+    def _some_vm(self) -> str:
+        marked = sorted(self.web.disruption_records)
+        return (
+            self._rng.choice(marked) if marked and self._rng.random() < 0.6 else super()._some_vm()
+        )
+
+    def _scale_in(self) -> object:
+        counts, fewer = (
+            list(self._counts),
+            2 if self.web.fleet.quorum else self._rng.choice([1, 1, 2]),
+        )
+        index = self._rng.randrange(len(counts))
+        counts[index] -= fewer if counts[index] > fewer else 0
+        self._counts = tuple(counts)
+        self.web.edit(**self._pools())
+        return counts
+
+    def _cure(self) -> object:
+        name = self._some_vm()
+        self.web.scenario(unhealthy=())
+        set_health(self.web, name, Health.HEALTHY)
+        return name

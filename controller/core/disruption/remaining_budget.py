@@ -245,15 +245,8 @@ class RemainingBudget:
         context = self._context
         if context.observed.locks is None:
             return NO_LOCKS
-        # No availability floor protects VMs that do not serve, so the budget counts their successors until these have started.
-        is_unprotected = (
-            one.reason is Reason.DRIFTED and context.health[one.member.name] is not Answer.YES
-        )
-        places = self._places(one, None)
-        is_starting = is_unprotected and places[pool] <= self._starting[pool]
-        is_reserved = any(0 < places[key] <= self._deferred[key] for key in (pool, None))
-        if is_starting or (one.is_scheduled and is_reserved):
-            return _STARTING if is_starting else _FULL
+        if taken := self._why_spoken_for(one, pool):
+            return taken
         if self._surplus[pool] > 0 and (unfit := _unfit_surplus(context, one)):
             return unfit
         before = context.disruption_records.get(one.member.name)
@@ -267,6 +260,16 @@ class RemainingBudget:
             return limited
         self._characters -= length
         return None
+
+    def _why_spoken_for(self, one: Candidate, pool: str) -> Blocked | None:
+        """Return that the free places are kept for VMs that are starting, or for deferred requests."""
+        places = self._places(one, None)
+        # No availability floor protects VMs that do not serve, so the budget counts their successors until these have started.
+        may_be_down = self._context.health[one.member.name] is not Answer.YES
+        if one.reason is Reason.DRIFTED and may_be_down and places[pool] <= self._starting[pool]:
+            return _STARTING
+        is_reserved = any(0 < places[key] <= self._deferred[key] for key in (pool, None))
+        return _FULL if one.is_scheduled and is_reserved else None
 
     def _per_hour(self, one: Candidate) -> Blocked | None:
         limit, now = self._context.fleet.update.per_hour, self._context.now

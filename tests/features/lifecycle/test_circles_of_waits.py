@@ -24,7 +24,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
-from tests.harness.tangled_fleet import TangledFleet, set_health
+from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, set_health
 from tests.harness.thorough import one_in
 
 pytestmark = pytest.mark.slow
@@ -35,10 +35,11 @@ DRAIN = {"timeoutMinutes": 1}
 A_DAY = 25 * 60
 
 
+@pytest.mark.parametrize("kind", [TangledFleet, DrainingFleet])
 @pytest.mark.parametrize("seed", one_in(100, range(500)))
-def test_tangled_work_ends(seed: int) -> None:
+def test_tangled_work_ends(seed: int, kind: type[TangledFleet]) -> None:
     """Any work among any obstacles ends or stalls without a deadlock, and ends when the obstacles are removed."""
-    tangled = TangledFleet(seed)
+    tangled = kind(seed)
     assert next(tangled.faults(), None) is None, "\n".join(tangled.story)
 
 
