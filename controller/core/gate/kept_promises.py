@@ -123,7 +123,7 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         if name not in failing
     ]
     named = {name.lower() for name in fleet.scale_in.remove}
-    helpers = _helpers(context, active, named)
+    helpers = find_helpers(context, active)
     working = [member.name for member in active if context.health[member.name] is Answer.YES]
     newest = max(working, default="")
     places = {
@@ -142,9 +142,10 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
     )
 
 
-def _helpers(context: PlanningContext, vms: Sequence[Member], named: Collection[str]) -> set[str]:
+def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
     """Return the surplus VMs that were created for one which stays. The scale-in deletes them whatever their domains."""
     leaving, found = being_replaced(context), set[str]()
+    named = {name.lower() for name in context.fleet.scale_in.remove}
     for pool in context.fleet.pools:
         members = context.members_of(pool, vms)
         surplus = len(members) - pool.count

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from controller.core.gate.kept_promises import find_helpers
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.protection.deletion_blockers import DeletionBlocker
@@ -54,7 +55,9 @@ class NotRestarting:
     def _is_scarce(self, member: Member) -> bool:
         """Whether fuller domains have so many VMs to give that the scale-in does not need all drained ones of its domain."""
         context, pool = self.context, self.context.pools[member.name]
+        helpers = find_helpers(context, context.by_phase.active) - {member.name}
         own = context.members_of(pool, context.by_phase.active)
+        own = [vm for vm in own if vm.name not in helpers]
         counts, domain = context.domains(own), context.topology.domain_of(member)
         choices = context.domains(vm for vm in own if context.blockers.may_delete(vm.name))
         if all(counts[one] <= counts[domain] for one in choices):

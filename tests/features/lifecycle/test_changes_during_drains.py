@@ -493,3 +493,17 @@ def test_helper_holds_no_zone_for_quorum() -> None:
     web.converge(minutes=240)
 
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_restarted_substitute_holds_no_zone() -> None:
+    """A substitute is restarted too while the count falls: the only lasting VM of a zone is not deleted because it is there."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=2), drain={"timeoutMinutes": 1})
+    first = {"id": "kernel", "do": "Restart", "members": [vm(1)]}
+    web.edit(operations=[first])
+    web.until(lambda: web.sent("install"))
+
+    second = {"id": "driver", "do": "Restart", "members": [vm(2), vm(5)]}
+    web.edit(replicas=3, operations=[first, second])
+    web.converge(minutes=240)
+
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
