@@ -21,7 +21,9 @@ from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.rollout import advance, failures, members, outage, second_try
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import has_surplus_slot
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -69,7 +71,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         # No scale-in will come first: the floor keeps the VMs that work while this one may not.
         return _weakened_by_helper(context, member)
     return context.cached(
-        (obstacle, pool, origin),
+        (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
 
@@ -232,9 +234,26 @@ def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     without = counts - Counter({_place(context, member): together})
     promise = kept_promises.needing_moves(context, pool, without={member.name})
     promise = promise or _promises(context).broken_by(counts, without, pool.name)
+    is_regular = member.instance.priority is Priority.REGULAR
+    if not promise and is_regular and _shrinks_to_base(context, pool):
+        promise = "baseRegular"
     return (
         Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {promise}") if promise else None
     )
+
+
+def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a pool has too many VMs even without substitutes, and its scale-in leaves no Regular VM beyond ``baseRegular``."""
+    if pool.spot is None:
+        return False
+    members = context.members_of(pool, context.by_phase.active)
+    doubles = find_doubles(context, members)
+    leaving = {*doubles, *context.marked_for_scale_in}
+    regular = sum(
+        vm.instance.priority is Priority.REGULAR for vm in members if vm.name not in leaving
+    )
+    is_shrinking = len(members) - len(doubles) > pool.count
+    return is_shrinking and regular <= min(pool.spot.base_regular, pool.count)
 
 
 def _offers(context: PlanningContext, pool: Pool) -> PoolOfferings:

@@ -22,9 +22,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.rollout.members import is_half_changed
-from controller.core.scaling.substitutes import find_doubles
 from controller.spec.values import Action
-from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,7 +52,6 @@ _OTHER_LISTS = (
 _FULL = Blocked(Prevented.BUDGET, "only a few VMs are changed at a time")
 _STARTING = Blocked(Prevented.BUDGET, "new VMs must start first")
 _SURPLUS_FIRST = Blocked(Prevented.BUDGET, "a surplus VM is deleted first, to keep the spread")
-_SPOT_FIRST = Blocked(Prevented.BUDGET, "a surplus Spot VM is deleted first, to keep baseRegular")
 _NO_ROOM = Blocked(Prevented.BUDGET, f"the tag {tags.LEAVING} has no room for another VM")
 NO_SURGE = Blocked(Prevented.BUDGET, "other pools have all additional VMs that are allowed")
 NO_LOCKS = Blocked(Prevented.LOCKS_UNREADABLE, "the locks could not be read")
@@ -291,24 +288,8 @@ def _unfit_surplus(context: PlanningContext, one: Candidate) -> Blocked | None:
     counts, fullest = context.cached(
         (_with_surplus, pool.name), lambda facts: _with_surplus(facts, pool)
     )
-    if one.is_scheduled and counts[context.topology.domain_of(member)] < fullest:
-        return _SURPLUS_FIRST
-    is_regular = member.instance.priority is Priority.REGULAR
-    return _SPOT_FIRST if fullest and is_regular and _shrinks_to_base(context, pool) else None
-
-
-def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
-    """Whether a pool has too many VMs even without substitutes, and its scale-in leaves no Regular VM beyond ``baseRegular``."""
-    if pool.spot is None:
-        return False
-    members = context.members_of(pool, context.by_phase.active)
-    doubles = find_doubles(context, members)
-    leaving = {*doubles, *context.marked_for_scale_in}
-    regular = sum(
-        vm.instance.priority is Priority.REGULAR for vm in members if vm.name not in leaving
-    )
-    is_shrinking = len(members) - len(doubles) > pool.count
-    return is_shrinking and regular <= min(pool.spot.base_regular, pool.count)
+    is_scarce = counts[context.topology.domain_of(member)] < fullest
+    return _SURPLUS_FIRST if one.is_scheduled and is_scarce else None
 
 
 def _with_surplus(context: PlanningContext, pool: Pool) -> tuple[Mapping[str, int], int]:

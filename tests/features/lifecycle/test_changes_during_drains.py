@@ -321,6 +321,19 @@ def test_replacement_in_scale_in_keeps_base(*, is_restarted: bool) -> None:
     assert [record.priority for record in web.vms.values()] == [Priority.REGULAR] * 2
 
 
+def test_marked_vm_keeps_base_in_scale_in() -> None:
+    """The count falls after a Regular VM was marked for a replacement: the surplus Spot VM goes first."""
+    web = RunningFleet(spot={"baseRegular": 2}, update=quick(maxSurge=0, maxUnavailable=1))
+    web.ask(vm(2))
+    web.one_pass()
+
+    web.edit(replicas=2)
+    web.converge()
+
+    assert vm(2) not in web.vms
+    assert [record.priority for record in web.vms.values()] == [Priority.REGULAR] * 2
+
+
 def test_victim_has_no_successor() -> None:
     """A scale-in drains a VM that still has the substitute of its restart: the rollout takes that for no successor, and both end."""
     web = RunningFleet(replicas=4, update=quick(bake=0, maxSurge=2), drain={"timeoutMinutes": 6})
