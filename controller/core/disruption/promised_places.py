@@ -206,7 +206,7 @@ def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | N
 
 def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that only domains in which a successor would weaken a promise can take one."""
-    topology, counts = context.topology, _standing(context)
+    topology, counts = context.topology, _lasting(context)
     pool, origin = context.pools[member.name], topology.domain_of(member)
     if _surplus(context, pool):
         return _scale_in_first(context, member)
@@ -229,7 +229,10 @@ def _without_place(context: PlanningContext, member: Member) -> Blocked | None:
 
 def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that a scale-in chooses the surplus VMs. Replacements would get no successors, and take VMs that a domain needs."""
-    pool, counts = context.pools[member.name], _standing(context)
+    pool = context.pools[member.name]
+    # Only a helper of its own pool can stay in the place of a VM.
+    own_helpers = context.members_of(pool, _helpers(context))
+    counts = _lasting(context) + _count(context, own_helpers)
     together = min(_surplus(context, pool), budget_of(context.fleet, pool).total)
     without = counts - Counter({_place(context, member): together})
     promise = kept_promises.needing_moves(context, pool, without={member.name})

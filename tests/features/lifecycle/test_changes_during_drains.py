@@ -520,3 +520,16 @@ def test_restarted_substitute_holds_no_zone() -> None:
     web.converge(minutes=240)
 
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_other_pools_substitute_holds_no_zone() -> None:
+    """A pool shrinks while the only lasting VM of a zone is to be replaced: the substitute of another pool there is no excuse."""
+    web = RunningFleet(**pools(a=2, b=2), update=quick(maxSurge=2), drain={"timeoutMinutes": 6})
+    web.region.offer_maintenance(vm(2))
+    web.until(lambda: web.sent("install"))
+
+    web.ask(vm(3))
+    web.edit(**pools(a=2, b=1))
+    web.converge(minutes=240)
+
+    assert (web.zones, vm(3) in web.vms) == ({"1": 1, "2": 1, "3": 1}, False)
