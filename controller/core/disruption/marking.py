@@ -209,7 +209,7 @@ def _surge(context: PlanningContext, pool: Pool) -> int:
 
 
 def _unfit_victims(context: PlanningContext) -> Counter[str]:
-    """Count the VMs of each pool that a scale-in drains, and that would not just serve again: broken, or taken by a person.
+    """Count the VMs of each pool that a scale-in drains, and that would not just serve again: in doubt, or taken by a person.
 
     None becomes a substitute. Work on one would take the place of the VM that it stands in for, and make it surplus again.
     """
@@ -218,7 +218,7 @@ def _unfit_victims(context: PlanningContext) -> Counter[str]:
     return Counter(
         context.pools[name].name
         for name in victims
-        if context.health[name] is Answer.NO
+        if context.health[name] is not Answer.YES
         or context.disruption_records[name].is_claimed_by_person
     )
 

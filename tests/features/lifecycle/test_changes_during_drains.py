@@ -533,3 +533,23 @@ def test_other_pools_substitute_holds_no_zone() -> None:
     web.converge(minutes=240)
 
     assert (web.zones, vm(3) in web.vms) == ({"1": 1, "2": 1, "3": 1}, False)
+
+
+def test_silent_victim_becomes_no_substitute() -> None:
+    """A scale-in drains a silent VM that is also due for a change in place: a replacement does not take turns with it for ever."""
+    web = RunningFleet(
+        replicas=4,
+        template=template(userData={"inline": "a"}),
+        update=quick(bake=0, maxSurge=1),
+        drain={"timeoutMinutes": 5},
+    )
+    web.missing = 1
+    set_health(web, vm(4), Health.UNKNOWN)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(template=template(userData={"inline": "b"}))
+    web.ask(vm(1))
+    web.converge()
+
+    assert web.kinds(vm(4)) == ["drain", "delete"]
