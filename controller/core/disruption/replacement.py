@@ -133,13 +133,21 @@ class _Advancer:
                 one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, NO_LOCKS
             )
         elif record.action is Action.UPDATE:
-            actions.update(outcomes, one, record)
+            self._update(replace(work, record=record))
         elif record.acted_at is not None:
             actions.after_request(outcomes, one, record)
         elif obstacle := self._obstacle(work):
             self._keep(work, record, obstacle)
         else:
             self._drain_and_act(replace(work, record=record))
+
+    def _update(self, work: Work) -> None:
+        """A change in place takes no VM out of service, but on a voter it would take the turn from a scale-in and undo its drain."""
+        is_new = work.record.acted_at is None and not work.record.has_no_traffic
+        if is_new and (turn := rules.scale_in_first(self.gate.ledger, self._proposal(work))):
+            self._outcomes.add(work.candidate, work.record, Stage.MARKED, turn)
+        else:
+            actions.update(self._outcomes, work.candidate, work.record)
 
     def _keep(self, work: Work, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Let a VM serve. One that is about to be evicted is drained nevertheless, unless no other would be left."""

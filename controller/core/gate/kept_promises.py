@@ -197,9 +197,10 @@ def moves(
     if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
         return
     group = rule.promises.pools(survival)
-    # The successor of another VM has used the surge, also in the pass in which that VM loses its turn.
+    # A helper or the successor of another VM has used the surge, also in the pass in which that VM loses its turn.
+    helpers = find_helpers(context, by_phase.active)
     own = (vm for pool in group for vm in context.members_of(pool, by_phase.active))
-    if any(vm.instance.tags.get(REPLACES) in marked for vm in own):
+    if any(vm.instance.tags.get(REPLACES) in marked or vm.name in helpers for vm in own):
         return
     for pool in sorted(group, key=lambda pool: pool is not shrinking):
         room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}

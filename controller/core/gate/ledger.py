@@ -14,6 +14,7 @@ from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Reason
 from controller.core.scaling import last_proven, substitutes
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
@@ -182,6 +183,10 @@ def _is_interrupted(context: PlanningContext, name: str) -> bool:
     if not was_taken_out or context.serving.get(name) is not Answer.NO:
         return False
     # A drain that a person has asked for has no end, but the VM has its traffic until the first request.
-    stays_out = (record.is_by_person or record.stays_drained) and not record.is_provisional
+    # A VM that is still to be switched off gets its traffic back if the floor needs it.
+    is_taken = record.is_by_person and (
+        record.action is Action.DRAIN or record.acted_at is not None
+    )
+    stays_out = (is_taken or record.stays_drained) and not record.is_provisional
     would_serve = context.health[name] is not Answer.NO and name not in context.unreached
     return would_serve and not stays_out

@@ -300,7 +300,7 @@ def _one_domain(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return Blocked(Prevented.OTHER_ZONE, words)
 
 
-def _scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
+def scale_in_first(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """While a scale-in drains or deletes a voter, no work on another one that may vote begins."""
     context = ledger.context
     if ledger.voting_group is None or context.health[proposal.member.name] is Answer.NO:
@@ -326,9 +326,10 @@ def _keeps_drain_of_scale_in(ledger: Ledger, proposal: Proposal) -> Blocked | No
         return None
     victims = sorted(
         name
-        for name in context.marked_for_scale_in & ledger.admitted.keys()
+        for name, record in context.disruption_records.items()
+        if name in ledger.admitted and ledger.admitted[name].kind is Kind.SCALE_IN
+        if record.drained_at and not is_overdue(context, record)
         if context.health[name] is not Answer.NO
-        if not is_overdue(context, context.disruption_records[name])
     )
     if not victims or is_scale_in_unapproved(context):
         return None
@@ -371,7 +372,7 @@ RULES = (
     # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
     Rule(_one_voter, Kind.DISRUPTION),
     Rule(_one_domain, Kind.DISRUPTION | Kind.RECORDED),
-    Rule(_scale_in_first, Kind.DISRUPTION),
+    Rule(scale_in_first, Kind.DISRUPTION),
     Rule(_keeps_drain_of_scale_in, Kind.DISRUPTION),
     Rule(_with_its_round, Kind.DISRUPTION),
 )

@@ -33,6 +33,7 @@ from controller.core.protection import limits
 from controller.core.protection.creation_stop import creation_stop
 from controller.core.scaling import claims, early_deletion, victims
 from controller.core.scaling.new_budget import new_budget
+from controller.core.scaling.substitutes import find_doubles
 from controller.core.scaling.victim_order import VictimSelection
 from providers.base import Priority
 
@@ -420,12 +421,14 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
     topology = for_scale_in(current.context.fleet, current.context.topology, current.active)
     context = replace(current.context, topology=topology)
     layout = context.layout(pool, current.active, current.others(pool))
+    members = context.members_of(pool, current.active)
     selection = VictimSelection(
         pool=context.as_wanted(pool),
         scale_in=context.fleet.scale_in,
         topology=context.topology,
         layout=layout,
-        members=context.members_of(pool, current.active),
+        members=members,
+        doubles=find_doubles(context, members) if pool.spot else (),
         mix=spot_mix.targets(pool.spot, pool.count),
         now=context.now,
         unanswered=_requested_before(context),

@@ -70,6 +70,7 @@ class VictimSelection:
         unanswered: VMs whose deletion was requested, and got no response or failed.
         drained: VMs that are being drained for a scale-in.
         restarted: VMs that are not among the members, because a substitute stands in during their restart.
+        doubles: Members that were created for a place which another one has.
         ranks: The ranks found so far, by VM name.
     """
 
@@ -83,6 +84,7 @@ class VictimSelection:
     unanswered: Collection[str] = ()
     drained: Collection[str] = ()
     restarted: Mapping[str, Member] = field(default_factory=dict)
+    doubles: Collection[str] = field(default=(), kw_only=True)
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -181,15 +183,10 @@ def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
         return {}
     regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
     above_base = len(regular) - min(spot.base_regular, selection.pool.count)
-    added = {
-        one.name
-        for one in selection.members
-        if one.instance.tags.get(REPLACES) in selection.by_name
-    }
-    are_whole_surplus = len(selection.members) - len(added) == selection.pool.count
+    are_whole_surplus = len(selection.members) - len(selection.doubles) <= selection.pool.count
     exempt = sum(
         preference_of(selection, one).tier < Tier.OUTSIDE
-        or (are_whole_surplus and one.name in added)
+        or (are_whole_surplus and one.name in selection.doubles)
         for one in regular
     )
     return {Priority.REGULAR: max(0, above_base, exempt)}

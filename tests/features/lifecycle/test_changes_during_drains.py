@@ -10,6 +10,7 @@ from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
+from providers.operations import TagChange
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -553,3 +554,82 @@ def test_silent_victim_becomes_no_substitute() -> None:
     web.converge()
 
     assert web.kinds(vm(4)) == ["drain", "delete"]
+
+
+def test_update_takes_no_voters_turn() -> None:
+    """New user data arrives while a scale-in drains a voter: that drain is not undone, and both end."""
+    web = RunningFleet(
+        replicas=5,
+        template=template(userData={"inline": "a"}),
+        quorum={"zoneLossSafe": "Warn"},
+        update=quick(bake=0),
+        drain={"timeoutMinutes": 5},
+    )
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+
+    web.edit(template=template(userData={"inline": "b"}))
+    web.converge()
+
+    assert (web.sent("restore"), len(web.sent("userData"))) == ([], 3)
+
+
+def test_two_deallocations_beside_a_scale_in() -> None:
+    """Two VMs are to be deallocated while the count falls by one: the scale-in does not take over one drain after the other."""
+    web = RunningFleet(replicas=5, update=quick(maxSurge=2), drain={"timeoutMinutes": 6})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DEALLOCATE)
+    web.run(1)
+    web.edit(replicas=4)
+    web.run(2)
+
+    web.ask(vm(2), action=Action.DEALLOCATE)
+    web.until(lambda: web.sent("delete") and web.sent("deallocate"))
+
+    assert len(web.serving) == 3
+
+
+def test_floor_keeps_vm_before_its_deallocation() -> None:
+    """A scale-in cannot spare a VM that is drained for its deallocation: it waits until that is off, and undoes no drain."""
+    web = RunningFleet(update=quick(maxSurge=1), drain={"timeoutMinutes": 3})
+    web.missing = 1
+    web.ask(vm(2), action=Action.DRAIN)
+    web.until(lambda: web.sent("drain"))
+    web.hold(vm(2))
+    web.edit(replicas=2)
+    web.run(2)
+
+    web.ask(vm(3), action=Action.DEALLOCATE)
+    web.until(lambda: web.sent("delete"))
+
+    assert web.kinds(vm(3)) == ["drain", "deallocate", "delete"]
+
+
+def test_second_successor_leaves_the_regular_base() -> None:
+    """Two Regular VMs were created for one that is gone: the second is deleted, although ``baseRegular`` would keep it."""
+    web = RunningFleet(replicas=3, spot={"baseRegular": 2})
+    for name in (vm(1), vm(2)):
+        web.by_hand(name, TagChange({tags.REPLACES: vm(9)}))
+
+    web.edit(replicas=2)
+    web.converge()
+
+    assert web.names("delete") == [vm(2)]
+
+
+def test_no_move_beside_a_helper() -> None:
+    """A substitute stays for a stopped voter: the scale-in of another pool creates no further VM beyond the surge."""
+    update = quick(maxSurge=1, maxUnavailable=0)
+    web = RunningFleet(**pools(a=2, b=3), update=update, quorum={"zoneLossSafe": "Warn"})
+    web.missing = 1
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.run(2)
+    web.region.offer_maintenance(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.hold(vm(1))
+    web.forget()
+
+    web.edit(**pools(a=2, b=1))
+    web.run(30)
+
+    assert web.sent("create") == []
