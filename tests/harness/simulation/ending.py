@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.snapshots import parse_serials
 from controller.core.model.tag_values import joined
@@ -49,6 +49,7 @@ class Ending:
         self._world = world
         self._states: dict[str, object] = {}
         self._counts_at_rest: dict[str, dict[str, int]] = {}
+        self._is_refused_at_rest: dict[str, bool] = {}
         self._stalls: dict[str, PassReport] = {}
         self.changed_at: dict[str, float] = {}
         self.began = float("inf")
@@ -201,6 +202,12 @@ class Ending:
         world = self._world
         world.record.hit(f"ended with {obstacle or 'all work done'}")
         self._counts_at_rest[it.fleet.ref.name] = {pool.name: most for pool, _, most in it.ranges}
+        plans = (report.plan for report in world.controllers.last_reports(it.fleet.ref))
+        blocked = (found for plan in plans if plan for found in plan.blocked)
+        self._is_refused_at_rest[it.fleet.ref.name] = any(
+            found.reason is Prevented.REFUSED and found.optional and found.until
+            for found in blocked
+        )
         if not obstacle and (stall := self._stalls.get(it.fleet.ref.name)):
             world.report_all("I37", outcomes.stall_does_not_end_by_itself(it, stall))
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
@@ -289,7 +296,7 @@ class Ending:
         return record.writes_without_renewals - record.sometimes["sent sweep"]
 
     def _may_begin_work(self, ref: ScaleSetRef) -> bool:
-        """Whether rebalancing or a short warm pool waits for a refused size or a creation that may still arrive.
+        """Whether rebalancing or a short warm pool waits for a refused size or request, or a creation that may still arrive.
 
         Or a VM waits for the end of its quarantine. A maintenance that Azure still offers after one attempt is tried again a
         day later. The autoscaler may have lowered a count just before its daemon was stopped.
@@ -301,6 +308,7 @@ class Ending:
         serials = parse_serials(now.set_tags.get(tags.SERIALS))
         waits = not {tags.UNAVAILABLE_SIZES, tags.RETRIED_AT}.isdisjoint(now.set_tags)
         waits |= serials is not None and serials.floor < serials.next
+        waits |= self._is_refused_at_rest.get(ref.name, False)
         is_quarantined = any("@" in role for role in now.roles.values())
         tried = [
             name

@@ -146,10 +146,15 @@ class People:
             )
             if again and may_need_room and obstacle not in {"", "ApprovalNeeded"}:
                 self._make_room(world.refs[0] if obstacle == "Wave" else ref)
-            elif again and obstacle == "DomainCap":
+            elif again and self._is_at_cap(ref, obstacle):
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
+
+    def _is_at_cap(self, ref: ScaleSetRef, obstacle: str) -> bool:
+        """Whether the fleet is stalled by its cap on VMs. A stuck rollout names that in its message."""
+        is_named = obstacle == "RolloutStuck" and bool(self._waiting(ref, Prevented.DOMAIN_CAP))
+        return obstacle == "DomainCap" or is_named
 
     def _keeps_count_of_override(self, ref: ScaleSetRef) -> bool:
         """Whether a count is still above ``replicas`` after its override has ended. It does not fall in a meltdown."""
