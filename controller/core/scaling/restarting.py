@@ -56,8 +56,8 @@ class NotRestarting:
         """Whether fuller domains have so many VMs to give that the scale-in does not need all drained ones of its domain."""
         context, pool = self.context, self.context.pools[member.name]
         helpers = find_helpers(context, context.by_phase.active) - {member.name}
-        own = context.members_of(pool, context.by_phase.active)
-        own = [vm for vm in own if vm.name not in helpers]
+        lasting = (vm for vm in context.by_phase.active if vm.name not in helpers)
+        own = context.members_of(pool, lasting)
         counts, domain = context.domains(own), context.topology.domain_of(member)
         choices = context.domains(vm for vm in own if context.blockers.may_delete(vm.name))
         if all(counts[one] <= counts[domain] for one in choices):

@@ -183,12 +183,11 @@ def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
         return {}
     regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
     above_base = len(regular) - min(spot.base_regular, selection.pool.count)
-    are_whole_surplus = len(selection.members) - len(selection.doubles) <= selection.pool.count
-    exempt = sum(
-        preference_of(selection, one).tier < Tier.OUTSIDE
-        or (are_whole_surplus and one.name in selection.doubles)
-        for one in regular
-    )
+    first = {one.name for one in regular if preference_of(selection, one).tier < Tier.OUTSIDE}
+    doubles = {one.name for one in regular if one.name in selection.doubles}
+    # With more doubles than surplus VMs, this many may stay: the Regular ones.
+    staying = selection.pool.count - (len(selection.members) - len(selection.doubles))
+    exempt = len(first) + (max(0, len(doubles - first) - staying) if staying >= 0 else 0)
     return {Priority.REGULAR: max(0, above_base, exempt)}
 
 

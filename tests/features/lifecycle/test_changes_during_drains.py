@@ -633,3 +633,15 @@ def test_no_move_beside_a_helper() -> None:
     web.run(30)
 
     assert web.sent("create") == []
+
+
+def test_spot_double_goes_before_regular_double() -> None:
+    """Of a Regular and a Spot double only one is surplus: ``baseRegular`` keeps the Regular one."""
+    web = RunningFleet(replicas=5, spot={"baseRegular": 2})
+    for name in (vm(1), vm(2), vm(3)):
+        web.by_hand(name, TagChange({tags.REPLACES: vm(9)}))
+
+    web.edit(replicas=4)
+    web.converge()
+
+    assert web.names("delete") == [vm(3)]

@@ -154,7 +154,16 @@ class People:
     def _is_at_cap(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether the fleet is stalled by its cap on VMs. A stuck rollout names that in its message."""
         is_named = obstacle == "RolloutStuck" and bool(self._waiting(ref, Prevented.DOMAIN_CAP))
-        return obstacle == "DomainCap" or is_named
+        return obstacle == "DomainCap" or (is_named and self._count_exceeds_caps(ref))
+
+    def _count_exceeds_caps(self, ref: ScaleSetRef) -> bool:
+        """Whether the recorded counts ask for more VMs than the caps allow."""
+        fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
+        assert fleet is not None
+        count = sum(recorded_count(pool, now) or pool.replicas for pool in fleet.pools)
+        cap = fleet.placement.cap(count)
+        zones = set(fleet.placement.zones) - fleet.placement.excluded
+        return cap is not None and count > cap * len(zones)
 
     def _keeps_count_of_override(self, ref: ScaleSetRef) -> bool:
         """Whether a count is still above ``replicas`` after its override has ended. It does not fall in a meltdown."""
