@@ -212,7 +212,8 @@ def moves(
 def being_restarted(context: PlanningContext) -> list[Member]:
     """Return the VMs that have a substitute only for a restart. They do not count towards their pools, but keep their places."""
     replacing = context.decisions.replacing
-    return [vm for vm in context.by_phase.active if replacing.get(vm.name) in PLANNED_RESTARTS]
+    active = context.by_phase.active if replacing else ()
+    return [vm for vm in active if replacing.get(vm.name) in PLANNED_RESTARTS]
 
 
 def after_restarts(

@@ -346,8 +346,7 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
     missing = pool.count - len(members) - current.postponed
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
-    present = current.context.domains(members)
-    after = _lasting(current.context, pool, current.active)
+    present, after = current.context.domains(members), current.after[pool.name]
     change = _shrink(current, pool, -missing) if missing else PoolChange(pool, after, present)
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
