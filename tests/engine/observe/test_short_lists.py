@@ -313,8 +313,9 @@ def test_adopted_vms_are_read_by_name() -> None:
     assert report.plan.creates == ()
 
 
-def test_adoption_outlasts_short_list() -> None:
-    """VMs that a pass has adopted are read by name if the next list lacks them, so none is created in their place."""
+@pytest.mark.parametrize("is_adopted", [False, True])
+def test_adoption_outlasts_short_list(*, is_adopted: bool) -> None:
+    """VMs that were just adopted or named in ``adopt`` are read by name if the list lacks them, so none is created in their place."""
     provider = converged_provider(web(2, name="old"))
     world, clock = provider.region.world, provider.region.clock
     key, unused = REF.id.lower(), {tags.SERIALS: "1/1", tags.FLEET: "web"}
@@ -322,8 +323,9 @@ def test_adoption_outlasts_short_list() -> None:
     fleet = web(2, adopt=("old-000001", "old-000002"))
     for name in fleet.adopt:
         provider.region.operate(REF, name, TagChange({tags.OWNER: None, tags.FLEET: None}))
-    first = run(run_pass(fleet, provider, clock))
-    assert [step.reason for step in first.plan.steps if isinstance(step, Tag)] == ["Adopt"] * 2
+    first = run(run_pass(fleet if is_adopted else web(0), provider, clock))
+    adoptions = [step.reason for step in first.plan.steps if isinstance(step, Tag)]
+    assert adoptions == ["Adopt"] * 2 * is_adopted
 
     second = run(run_pass(fleet, with_short_lists(provider, 0), clock, memory=first.memory))
 
@@ -338,19 +340,3 @@ def test_disks_show_earlier_names() -> None:
     report = run(run_pass(renamed, with_short_lists(provider, 0), provider.region.clock))
     assert report.plan is not None
     assert report.plan.creates == ()
-
-
-def test_vm_named_for_adoption_outlasts_short_list() -> None:
-    """A running process reads a VM by name that the spec newly adopts and the list lacks."""
-    provider = converged_provider(web(2, name="old"))
-    world, clock = provider.region.world, provider.region.clock
-    key, unused = REF.id.lower(), {tags.SERIALS: "1/1", tags.FLEET: "web"}
-    world.sets[key] = replace(world.sets[key], tags={**world.sets[key].tags, **unused})
-    fleet = web(2, adopt=("old-000001", "old-000002"))
-    for name in fleet.adopt:
-        provider.region.operate(REF, name, TagChange({tags.OWNER: None, tags.FLEET: None}))
-    first = run(run_pass(web(0), provider, clock))
-
-    second = run(run_pass(fleet, with_short_lists(provider, 0), clock, memory=first.memory))
-
-    assert second.plan.creates == ()
