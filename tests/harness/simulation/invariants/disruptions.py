@@ -15,6 +15,7 @@ from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
+from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants import features
 from tests.harness.simulation.moments import (
@@ -139,11 +140,12 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
 
 
 def _counted_as_serving(truth: DisruptionChecker, fleet: Fleet, at: Moment) -> frozenset[str]:
-    """A pool that has lost its probe waits for no health report: docs/concepts/overview.md, "Availability"."""
+    """A pool that has lost its probe ignores health reports: docs/concepts/overview.md, "Availability"."""
+    scenario = truth.world.region.scenario
     unasked = {
         vm.name
         for vm in at.vms.values()
-        if vm.life.phase is Phase.RUNNING and truth.world.lasting.is_silent(vm)
+        if vm.life.phase is Phase.RUNNING and not zone_is_down(scenario, vm.zone, truth.world.now)
         if (pool := pool_of(fleet, vm)) and not has_health_extension(pool.template)
     }
     return at.serving | (unasked - at.drained)
