@@ -660,3 +660,18 @@ def test_scale_in_and_replacement_never_alternate(seconds: int) -> None:
     web.edit(replicas=3)
     web.run(20)
     assert (web.names("delete"), len(web.serving), web.stalled) == ([vm(5)], 3, "Held")
+
+
+def test_silent_vms_in_two_pools() -> None:
+    """An old VM that is silent is replaced, although a young one of another pool never reports either."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1), **pools(a=2, b=1))
+    web.skip(A_DAY)
+    web.missing = 2
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.edit(**pools(a=2, b=2))
+    web.one_pass()
+    set_health(web, vm(4), Health.UNKNOWN)
+    web.run(30)
+    web.ask(vm(1))
+    web.until(lambda: web.sent("delete"), 30)
+    assert web.names("delete") == [vm(1)]
