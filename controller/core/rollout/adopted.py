@@ -49,7 +49,7 @@ def with_baseline(context: PlanningContext, pool: Pool, progress: Progress) -> P
     # An edit that comes together with the policy counts, too.
     recorded = versions.find_version(context.observed.versions, progress.target) or pool
     # A restart that has reached all other VMs was not meant for those that join now.
-    own = (member for member in context.observed.managed if not member.adopted)
+    own = (vm for vm in (*context.observed.managed, *context.unclaimed) if not vm.adopted)
     is_restarting = any((serial_of(member.name) or 0) < progress.oldest for member in own)
     is_trying_version = progress.is_followed and progress.state is State.ROLLING
     oldest = progress.oldest if is_restarting or is_trying_version else 0

@@ -102,7 +102,9 @@ def _pinned(context: PlanningContext, pool: Pool, progress: Progress) -> Progres
     if context.observed.serials is None:
         # The tags are lost, so the rollout of a later version may have been incomplete, or have failed.
         good = members.good_version(context, progress)
-        earlier = _lowest_version(_present(context, pool), good.template) if good else ""
+        earlier = (
+            _lowest_version(members.with_untagged(context, pool), good.template) if good else ""
+        )
         shown = (_lowest_version(vms, pool.template) for vms in _witnesses(context, pool))
         progress = replace(progress, image=next(filter(None, shown), ""), good_image=earlier)
     if progress.image or members.updated(context, pool, progress):
@@ -118,7 +120,7 @@ def _has_proven_image(context: PlanningContext, pool: Pool, progress: Progress) 
     if good := members.good_version(context, progress):
         is_same = image_history.image_id(good.template) == image_history.image_id(pool.template)
         return is_same and bool(progress.good_image)
-    shown = (_lowest_version([vm], pool.template) for vm in _present(context, pool))
+    shown = (_lowest_version([vm], pool.template) for vm in members.with_untagged(context, pool))
     recorded = (entry.version for entry in _entries(context, pool))
     return progress.good_image in {*shown, *recorded} - {""}
 
@@ -129,13 +131,8 @@ def _witnesses(context: PlanningContext, pool: Pool) -> Iterator[Sequence[Member
     A pool without VMs has had the same versions as the others that follow the image.
     """
     for pools in ([pool], _pools(context)):
-        yield [vm for one in pools for vm in _present(context, one)]
+        yield [vm for one in pools for vm in members.with_untagged(context, one)]
         yield [vm for vm in context.observed.warm if context.pool_of(vm) in pools]
-
-
-def _present(context: PlanningContext, pool: Pool) -> list[Member]:
-    """Return the VMs of a pool, with those that have lost their tags as well: they still show their image."""
-    return [*members.active(context, pool), *context.members_of(pool, context.unclaimed)]
 
 
 def _lowest_version(vms: Sequence[Member], template: Template) -> str:

@@ -92,9 +92,14 @@ def active(context: PlanningContext, pool: Pool) -> Sequence[Member]:
     )
 
 
+def with_untagged(context: PlanningContext, pool: Pool) -> Sequence[Member]:
+    """Return the ``active`` VMs of a pool, and those that have lost their tags: they come back as they are."""
+    return [*active(context, pool), *context.members_of(pool, context.unclaimed)]
+
+
 def are_all_adopted(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has VMs, and none of them was created from a template."""
-    present = active(context, pool)
+    present = with_untagged(context, pool)
     return bool(present) and all(member.adopted for member in present)
 
 

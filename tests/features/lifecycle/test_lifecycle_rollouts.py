@@ -7,7 +7,7 @@ import pytest
 from controller.core.model.hooks import HookResult
 from controller.core.model.tags import TEMPLATE
 from controller.spec.values import Action
-from providers.base import LockLevel, PowerOperation
+from providers.base import LockLevel, PowerOperation, TagChange
 from providers.simulated.world.scenario import BadTemplate, RefusedChange
 from tests.harness.running_fleet import (
     DISRUPTIVE,
@@ -15,6 +15,7 @@ from tests.harness.running_fleet import (
     KEY,
     NEW,
     OLD,
+    SIZES,
     RunningFleet,
     quick,
     template,
@@ -417,3 +418,18 @@ def test_update_is_added_with_an_edit() -> None:
     web.edit(replicas=4)
     web.run(3)
     assert web.images == {OLD: 3, NEW: 1}
+
+
+def test_restart_outlasts_lost_vm_tags() -> None:
+    """A VM that ``rollout restart`` skipped is still replaced, although it had no tags while the sizes were edited."""
+    web = RunningFleet(update=quick())
+    own = dict(web.vms[vm(1)].tags)
+    web.hold(vm(1))
+    web.command("restart")
+    web.settle("Done")
+    web.by_hand(vm(1), TagChange(dict.fromkeys(web.vms[vm(1)].tags)))
+    web.edit(sizes=[*SIZES, "Standard_D4s_v5"])
+    web.run(5)
+    web.by_hand(vm(1), TagChange(own))
+    web.converge()
+    assert sorted(web.names("delete")) == [vm(1), vm(2), vm(3)]

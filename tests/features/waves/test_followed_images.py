@@ -16,7 +16,7 @@ from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.workers.test_kept_disks import at_night, morning
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import OLD, RunningFleet, pools, quick, template
+from tests.harness.running_fleet import OLD, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -439,3 +439,16 @@ def test_return_to_image_after_lost_templates() -> None:
     web.edit(template=template("latest", osDisk={"sizeGiB": 64}))
     web.converge()
     assert web.images == {first: 2}
+
+
+def test_held_vm_gets_version_after_edit() -> None:
+    """A VM that missed a version while it was held still gets it, also after a change in place in between."""
+    web, _ = _web(minAgeDays=0)
+    web.hold(vm(1))
+    web.region.publish_image(V1)
+    web.settle("Done")
+    web.edit(template=template("latest", userData={"inline": "edited"}))
+    web.run(30)
+    web.hold(vm(1), value=None)
+    web.converge()
+    assert web.images == {V1: 2}
