@@ -20,6 +20,7 @@ from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
+from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, failures, members, outage, second_try
 from controller.core.scaling.substitutes import find_doubles
 from controller.core.stateful.names import has_surplus_slot
@@ -329,9 +330,9 @@ def _tried_elsewhere(context: PlanningContext) -> Mapping[str, frozenset[str]]:
 
 def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
     """Store what the successors of deleted VMs depend on, for as long as they do, and report the moves that wait."""
-    stored, creating = read_vacated(context.observed), _count(context, context.by_phase.creating)
-    # A creation can still fail.
-    needed = {*_vacancies(context), *(key for key in stored.had if key[0] in _pools_in(creating))}
+    stored = read_vacated(context.observed)
+    unsure = _pools_with_unproven_vms(context) if stored.had else set()
+    needed = {*_vacancies(context), *(key for key in stored.had if key[0] in unsure)}
     had = Counter({key: stored.had[key] for key in needed})
     reasons = {member.name: draft.admitted[member.name].reason for member in draft.deleted}
     for member in draft.deleted:
@@ -347,6 +348,16 @@ def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
     if text != tag_values.read(context.observed, tags.VACATED):
         draft.records[tags.VACATED] = text
     draft.blocked += _refused_moves(context, draft)
+
+
+def _pools_with_unproven_vms(context: PlanningContext) -> set[str]:
+    """Return the pools with a new VM that does not work yet. It may still fail, and leave its place empty again."""
+    return {
+        context.pools[vm.name].name
+        for vm in context.by_phase.active
+        if context.health[vm.name] is not Answer.YES and not is_off_on_purpose(context, vm)
+        if members.may_have_broken_template(vm, context.now)
+    }
 
 
 def _refused_moves(context: PlanningContext, draft: PlanDraft) -> Iterator[Blocked]:
@@ -466,10 +477,6 @@ def _place(context: PlanningContext, member: Member) -> tuple[str, str]:
 
 def _count(context: PlanningContext, vms: Iterable[Member]) -> Counts:
     return Counter(_place(context, member) for member in vms)
-
-
-def _pools_in(counts: Counts) -> set[str]:
-    return {pool for pool, _ in counts}
 
 
 def _total(counts: Counts, pool: Pool) -> int:

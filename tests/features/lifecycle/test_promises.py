@@ -110,6 +110,25 @@ def test_additional_vm_fills_no_vacated_place() -> None:
     assert web.zones == EVEN
 
 
+def test_place_is_vacant_until_successor_works() -> None:
+    """While the successor of a deleted VM has never worked, a restart gets no additional VM, which would stay if that one is deleted."""
+    web = Web(update=quick(maxUnavailable=1, maxSurge=1))
+    web.missing = 1
+    web.fill("1", "2", "3")
+    web.ask(vm(1))
+    web.until(lambda: web.sent("delete"))
+    web.fill()
+    web.until(lambda: vm(1) not in web.vms and len(web.vms) == 3)
+    successor = max(web.vms)
+    web.region.make_unhealthy(successor)
+    web.run(5)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
+    web.run(20)
+    web.ask(successor)
+    web.converge(180)
+    assert web.zones == Counter("123")
+
+
 def test_additional_vm_that_has_stayed() -> None:
     """An additional VM that has got a place of its own is no longer the first to go in a scale-in."""
     web = Web(replicas=4, update=quick())
