@@ -183,12 +183,15 @@ def most_deleted(selection: VictimSelection) -> dict[Priority, int]:
         return {}
     regular = [one for one in selection.members if one.instance.priority is Priority.REGULAR]
     above_base = len(regular) - min(spot.base_regular, selection.pool.count)
-    first = {one.name for one in regular if preference_of(selection, one).tier < Tier.OUTSIDE}
-    doubles = {one.name for one in regular if one.name in selection.doubles}
+    tiers = {one.name: preference_of(selection, one).tier for one in regular}
+    exempt = {name for name, tier in tiers.items() if tier < Tier.OUTSIDE}
     # With more doubles than surplus VMs, this many may stay: the Regular ones.
     staying = selection.pool.count - (len(selection.members) - len(selection.doubles))
-    exempt = len(first) + (max(0, len(doubles - first) - staying) if staying >= 0 else 0)
-    return {Priority.REGULAR: max(0, above_base, exempt)}
+    if staying < 0:
+        return {Priority.REGULAR: max(above_base, len(exempt))}
+    doubles = {name for name in tiers.keys() & selection.doubles if tiers[name] >= Tier.SUBSTITUTE}
+    deletable = len(exempt - doubles) + max(0, len(doubles) - staying)
+    return {Priority.REGULAR: max(above_base, deletable)}
 
 
 def is_named(selection: VictimSelection, name: str) -> bool:

@@ -645,3 +645,15 @@ def test_spot_double_goes_before_regular_double() -> None:
     web.converge()
 
     assert web.names("delete") == [vm(3)]
+
+
+def test_spot_substitute_goes_before_regular_one() -> None:
+    """If only one of two substitutes is surplus, ``baseRegular`` keeps the Regular one."""
+    web = RunningFleet(replicas=5, spot={"baseRegular": 2})
+    for substitute, original in ((vm(2), vm(4)), (vm(3), vm(5))):
+        web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+
+    web.edit(replicas=4)
+    web.converge()
+
+    assert web.names("delete") == [vm(3)]
