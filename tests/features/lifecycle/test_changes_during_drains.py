@@ -657,3 +657,22 @@ def test_spot_substitute_goes_before_regular_one() -> None:
     web.converge()
 
     assert web.names("delete") == [vm(3)]
+
+
+def test_replacement_waits_for_neighbouring_victim() -> None:
+    """While a scale-in drains a silent voter, the other one in its zone is not marked, or they would undo each other's drains."""
+    web = RunningFleet(replicas=5, quorum={}, update=quick(maxSurge=1), drain={"timeoutMinutes": 6})
+    web.skip(120)
+    web.edit(replicas=3)
+    web.until(lambda: web.disruption_records)
+    (victim,) = web.disruption_records
+    zone = web.vms[victim].zone
+    (neighbour,) = {name for name, found in web.vms.items() if found.zone == zone} - {victim}
+    set_health(web, victim, Health.UNKNOWN)
+    web.ask(neighbour)
+    web.one_pass()
+    web.ask(victim, action=Action.RESTART)
+    web.converge()
+
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    assert not {victim, neighbour} & web.vms.keys()
