@@ -236,8 +236,9 @@ def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     counts = _lasting(context) + _count(context, own_helpers)
     together = min(_surplus(context, pool), budget_of(context.fleet, pool).total)
     without = counts - Counter({_place(context, member): together})
-    leaving = {member.name, *context.marked_for_scale_in}
-    promise = kept_promises.needing_moves(context, pool, without=leaving)
+    promise = kept_promises.needing_moves(context, pool, without={member.name})
+    if not promise and (victims := context.marked_for_scale_in):
+        promise = kept_promises.needing_moves(context, pool, without={member.name, *victims})
     promise = promise or _promises(context).broken_by(counts, without, pool.name)
     is_regular = member.instance.priority is Priority.REGULAR
     if not promise and is_regular and _shrinks_to_base(context, pool):
