@@ -60,7 +60,6 @@ class ServingCounts:
         not_up: The other VMs that only may serve. They replace none of the ``doubted`` ones.
         in_time: Those of ``not_up`` that are starting, and within the progress deadline.
         degraded: Those of ``not_up`` for which Azure shows a failure. They replace none of ``in_time``.
-        lasting: VMs that would be among the ``starting`` ones, but will not become ready. Any of those can replace them.
     """
 
     serving: Mapping[str, Answer]
@@ -75,7 +74,6 @@ class ServingCounts:
     not_up: frozenset[str] = frozenset()
     in_time: frozenset[str] = frozenset()
     degraded: frozenset[str] = frozenset()
-    lasting: frozenset[str] = frozenset()
 
     def available(self, pool: str | None) -> int:
         """Count the VMs of a pool, or of the fleet, that certainly serve."""
@@ -125,18 +123,13 @@ class ServingCounts:
             self.not_up - {name},
             self.in_time,
             self.degraded - {name},
-            self.lasting,
         )
 
     def not_awaiting(self, lasting: set[str]) -> ServingCounts:
         """Return the counts in which no VM waits for those that will stay as they are."""
         starting = {pool: names - lasting for pool, names in self.starting.items()}
         return replace(
-            self,
-            starting=starting,
-            not_up=self.not_up - lasting,
-            degraded=self.degraded - lasting,
-            lasting=frozenset().union(*self.starting.values()) & lasting,
+            self, starting=starting, not_up=self.not_up - lasting, degraded=self.degraded - lasting
         )
 
     def _no_substitutes(self, name: str, pool: str | None) -> int:
@@ -145,9 +138,12 @@ class ServingCounts:
             worse = self.not_up if name in self.doubted else self.degraded
             return sum(pool in {None, self.pools[other]} for other in worse)
         own = self.pools[name]
-        if pool is not None or name in self.lasting or name in self.starting.get(own, ()):
+        if pool is not None or not self.starting or name in self.starting.get(own, ()):
             return 0
-        return sum(len(names) for where, names in self.starting.items() if where != own)
+        others = [vm for where, names in self.starting.items() if where != own for vm in names]
+        # A VM in doubt waits for none that is late: that one may be waiting for its place in the budget.
+        is_in_doubt = self.serving[name] is Answer.UNKNOWN and name not in self.unseen
+        return len(self.in_time.intersection(others) if is_in_doubt else others)
 
     def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:
         """Return the counts that include a VM: those of its pool and of the fleet."""

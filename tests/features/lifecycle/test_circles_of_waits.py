@@ -20,6 +20,7 @@ from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
     Cure,
+    ExtensionFault,
     LockFault,
 )
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
@@ -675,3 +676,16 @@ def test_silent_vms_in_two_pools() -> None:
     web.ask(vm(1))
     web.until(lambda: web.sent("delete"), 30)
     assert web.names("delete") == [vm(1)]
+
+
+def test_degraded_vm_beside_a_silent_pool() -> None:
+    """A VM with a failed extension is replaced, although a young one of another pool never reports."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1), **pools(a=2, b=2))
+    web.missing = 2
+    web.scenario(extensions=(ExtensionFault(times=1),))
+    web.edit(**pools(a=2, b=3))
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.run(30)
+    web.ask(vm(5))
+    web.until(lambda: web.sent("delete"), 30)
+    assert web.names("delete") == [vm(5)]
