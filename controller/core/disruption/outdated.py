@@ -58,9 +58,9 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
     is_rollback = progress.state is State.ROLLED_BACK
     why = "its template was rolled back" if is_rollback else "its template or size is outdated"
     restarted = (
-        f"version {progress.image} of its image is rolled out"
-        if progress.is_followed
-        else "`rollout restart` asked for it"
+        "`rollout restart` asked for it"
+        if progress.oldest and not progress.is_followed
+        else f"version {progress.image} of its image is rolled out"
     )
     common = _obstacle(context, pool, progress)
     is_never = context.fleet.update.replace is ReplacePolicy.NEVER
@@ -69,7 +69,8 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         if action is Action.UPDATE and not is_never and _is_being_replaced(context, member):
             action = Action.REPLACE
         is_scheduled = not is_rollback and not is_long_unhealthy(context, member)
-        is_restarted = progress.oldest and not is_rollback and not members.is_outdated(pool, member)
+        is_for_all = progress.oldest or (context.fleet.update.image and progress.image)
+        is_restarted = is_for_all and not is_rollback and not members.is_outdated(pool, member)
         its_why = restarted if is_restarted else why
         if member.adopted:
             its_why = adopted.why_outdated(context, pool, progress, member) or restarted

@@ -139,12 +139,10 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
             if members.is_healthy(context, member)
         )
     )
-    # An edit abandons a version of a followed image that is still on trial. VMs that missed a proven one still get it.
-    is_abandoned = before.state is State.ROLLED_BACK or (
-        before.is_followed and before.state is not State.DONE
-    )
-    is_restarting = not is_abandoned and any(
-        _awaits_restart(one, before) for one in members.with_untagged(context, pool)
+    is_restarting = (
+        before.state is not State.ROLLED_BACK
+        and not before.is_followed
+        and any(_awaits_restart(one, before) for one in members.with_untagged(context, pool))
     )
     return Progress(
         key=key_of_pool(pool.name),

@@ -150,16 +150,29 @@ def is_half_changed(member: Member) -> bool:
 def _has_other_image(
     context: PlanningContext, pool: Pool, progress: Progress, member: Member
 ) -> bool:
-    """Whether a VM has the version that the rollout or rollback leaves, or one that has failed and whose rollback was cut short."""
+    """Whether a VM has the version that the rollout or rollback leaves, or one that an earlier rollout or rollback had to leave it."""
     version = member.instance.image_version or ""
     unwanted = progress.image if progress.state is State.ROLLED_BACK else progress.good_image
     if progress.changes_image and not member.adopted and version == unwanted:
         return True
-    if not _has_abandoned_image(context, progress, member):
+    is_behind = _has_superseded_image(context, progress, member)
+    if not (is_behind or _has_abandoned_image(context, progress, member)):
         return False
     history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
     entries = image_history.of_image(history, image_history.image_id(pool.template))
-    return image_history.has_failed(entries, version)
+    # A version that is not on record is from before the fleet followed its image.
+    was_followed = any(entry.version == version for entry in entries)
+    return was_followed if is_behind else image_history.has_failed(entries, version)
+
+
+def _has_superseded_image(context: PlanningContext, progress: Progress, member: Member) -> bool:
+    """Whether a VM has an earlier version of a followed image than the one that was proven before this rollout."""
+    # A rollback waits for no window, so it changes only what has failed.
+    is_due = progress.good_image and progress.state is not State.ROLLED_BACK
+    if not (context.fleet.update.image and is_due) or member.adopted:
+        return False
+    version = image_history.order(member.instance.image_version or "")
+    return version < image_history.order(progress.good_image) and not was_created(member, progress)
 
 
 def _has_abandoned_image(context: PlanningContext, progress: Progress, member: Member) -> bool:

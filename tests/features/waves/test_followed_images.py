@@ -14,9 +14,10 @@ from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.base import PowerOperation
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.workers.test_kept_disks import at_night, morning
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import OLD, RunningFleet, pools, quick, template, vm
+from tests.harness.running_fleet import OLD, SIZES, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -452,3 +453,49 @@ def test_held_vm_gets_version_after_edit() -> None:
     web.hold(vm(1), value=None)
     web.converge()
     assert web.images == {V1: 2}
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_adopted_vm_with_version_stays(is_edited: bool) -> None:
+    """An adopted VM that has the version is not replaced because a held VM has missed it."""
+    web, _ = _web(minAgeDays=0)
+    web.hold(vm(1))
+    web.region.publish_image(V1)
+    web.settle("Done")
+    if is_edited:
+        web.edit(sizes=[*SIZES, "Standard_D4s_v5"])
+        web.run(10)
+    create_by_hand(web, "anna", "3", {})
+    web.edit(replicas=3, adopt=["anna"], adoptionPolicy="Replace")
+    web.run(30)
+    assert "anna" in web.serving
+
+
+def test_missed_version_is_no_restart() -> None:
+    """After an edit, the replacement of a VM that missed a version is still explained by that version."""
+    web, _ = _web(minAgeDays=0)
+    web.hold(vm(1))
+    web.region.publish_image(V1)
+    web.settle("Done")
+    web.edit(sizes=[*SIZES, "Standard_D4s_v5"])
+    web.run(10)
+    web.hold(vm(1), value=None)
+    web.run(1)
+    assert [one.why for one in web.plan.disruptions] == [f"version {V1} of its image is rolled out"]
+
+
+def test_revert_beside_held_vm_skips_steps() -> None:
+    """An edit that is undone waits for no step, although a held VM has missed a version."""
+    web = RunningFleet(replicas=5, template=template("latest"), update=_following(minAgeDays=0))
+    web.hold(vm(1))
+    web.region.publish_image(V1)
+    web.settle("Done")
+    steps = [{"members": 1, "bakeMinutes": 1}, {"members": 2, "bakeMinutes": 600}]
+    web.edit(update=_following(minAgeDays=0) | {"steps": steps})
+    web.edit(template=template("latest", osDisk={"sizeGiB": 64}))
+    web.run(20)
+    web.edit(template=template("latest"))
+    web.settle("Done", 40)
+    web.hold(vm(1), value=None)
+    web.converge()
+    assert web.images == {V1: 5}

@@ -145,7 +145,8 @@ def _counted_as_serving(truth: DisruptionChecker, fleet: Fleet, at: Moment) -> f
     unasked = {
         vm.name
         for vm in at.vms.values()
-        if vm.life.phase is Phase.RUNNING and not zone_is_down(scenario, vm.zone, truth.world.now)
+        if vm.life.phase is Phase.RUNNING and not zone_is_down(scenario, vm.zone, at.at)
+        if truth.is_set_up(vm) or truth.world.lasting.is_silent(vm)
         if (pool := pool_of(fleet, vm)) and not has_health_extension(pool.template)
     }
     return at.serving | (unasked - at.drained)
