@@ -66,11 +66,11 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     pool, origin = _place(context, member)
     if member.name in _successors(context):
         return _weakened_by_successors(context).get(member.name)
-    if context.health[member.name] is not Answer.YES and _surplus(
-        context, context.pools[member.name]
-    ):
+    if context.health[member.name] is not Answer.YES:
+        found = _weakened_by_helper(context, member)
         # No scale-in will come first: the floor keeps the VMs that work while this one may not.
-        return _weakened_by_helper(context, member)
+        if found or _surplus(context, context.pools[member.name]):
+            return found
     return context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
@@ -195,14 +195,21 @@ def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | No
 
 def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that a VM's own helper is in a wrong place. A mark would make that its successor, which would end the mark."""
-    helpers = context.members_of(context.pools[member.name], _helpers(context))
-    own = (vm for vm in helpers if vm.instance.tags[tags.REPLACES] == member.name)
-    if (helper := next(own, None)) is None:
+    pool, origin = _place(context, member)
+    # While other VMs have successors, a mark could take the surplus from one of these.
+    others = context.by_phase.active if _has_successors(context, pool) else _helpers(context)
+    own = (vm for vm in others if vm.instance.tags.get(tags.REPLACES) == member.name)
+    helper = next((vm for vm in own if _place(context, vm)[0] == pool), None)
+    if helper is None:
         return None
-    (pool, origin), target = _place(context, member), context.topology.domain_of(helper)
+    target = context.topology.domain_of(helper)
     promise = _promises(context).broken_by_move(_lasting(context), pool, origin, target)
     words = f"it may work, and {helper.name} would weaken {promise} in its place"
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
+
+
+def _has_successors(context: PlanningContext, pool: str) -> bool:
+    return any(_place(context, vm)[0] == pool for vm in _successors(context).values())
 
 
 def _without_place(context: PlanningContext, member: Member) -> Blocked | None:

@@ -676,3 +676,24 @@ def test_replacement_waits_for_neighbouring_victim() -> None:
 
     assert web.zones == {"1": 1, "2": 1, "3": 1}
     assert not {victim, neighbour} & web.vms.keys()
+
+
+def test_silent_vm_takes_no_other_successor() -> None:
+    """A silent VM whose former substitute is in another zone is not marked in turns with a VM that has its successor."""
+    web = RunningFleet(replicas=8, update=quick(0, maxSurge=1), drain={"timeoutMinutes": 3})
+    web.skip(2000)
+    by_zone = {
+        zone: sorted(name for name in web.vms if web.vms[name].zone == zone) for zone in "123"
+    }
+    fullest, emptiest = max(by_zone.values(), key=len), min(by_zone.values(), key=len)
+    web.by_hand(fullest[1], TagChange({tags.REPLACES: fullest[0]}))
+    web.by_hand(fullest[2], TagChange({tags.REPLACES: emptiest[0]}))
+    set_health(web, emptiest[0], Health.UNKNOWN)
+    web.missing = 1
+    web.edit(replicas=7)
+    web.ask(fullest[0])
+    web.one_pass()
+    web.ask(emptiest[0])
+    web.run(20)
+
+    assert fullest[0] in web.names("delete")
