@@ -112,7 +112,9 @@ def obstacle_to_deletion(
     leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
     unsure = {member.name, *leaving}
     unsure.update(name for name in context.availability if _is_worse(context, name, member))
-    if promise := kept_promises.needing_moves(context, pool, without=unsure):
+    if promise := kept_promises.needing_moves(
+        context, pool, without=unsure, replaced={member.name}
+    ):
         words = f"it may work, so another VM must serve in its place first, to keep {promise}"
         return Blocked(Prevented.AVAILABILITY, words)
     return None

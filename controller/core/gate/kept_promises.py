@@ -110,8 +110,13 @@ class KeptPromises:
         )
 
 
-def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptPromises | None:
-    """Return the rule for a scale-in of these VMs; None if the spec promises nothing, or names the VMs by their slots."""
+def for_scale_in_of(
+    context: PlanningContext, active: Sequence[Member], replaced: Collection[str] = ()
+) -> KeptPromises | None:
+    """Return the rule for a scale-in of these VMs; None if the spec promises nothing, or names the VMs by their slots.
+
+    Helpers that take the places of the ``replaced`` VMs stay.
+    """
     fleet = context.fleet
     if not _has_promise(fleet):
         return None
@@ -123,7 +128,7 @@ def for_scale_in_of(context: PlanningContext, active: Sequence[Member]) -> KeptP
         if name not in failing
     ]
     named = {name.lower() for name in fleet.scale_in.remove}
-    helpers = find_helpers(context, active)
+    helpers = find_helpers(context, [vm for vm in active if vm.name not in replaced])
     working = [member.name for member in active if context.health[member.name] is Answer.YES]
     newest = max(working, default="")
     places = {
@@ -233,10 +238,16 @@ def being_replaced(context: PlanningContext) -> set[str]:
     return {name for name, record in context.records_in_force.items() if record.asks_for_successor}
 
 
-def needing_moves(context: PlanningContext, pool: Pool, *, without: Collection[str]) -> str | None:
+def needing_moves(
+    context: PlanningContext,
+    pool: Pool,
+    *,
+    without: Collection[str],
+    replaced: Collection[str] = (),
+) -> str | None:
     """Return the promise for a pool that only moves can keep once some VMs are gone; None if there is none."""
     active = context.by_phase.active
-    rule = for_scale_in_of(context, active)
+    rule = for_scale_in_of(context, active, replaced)
     survival = rule.promises.survival(pool.name) if rule else None
     if not (rule and survival):
         return None

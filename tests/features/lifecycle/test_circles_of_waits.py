@@ -689,3 +689,18 @@ def test_degraded_vm_beside_a_silent_pool() -> None:
     web.ask(vm(5))
     web.until(lambda: web.sent("delete"), 30)
     assert web.names("delete") == [vm(5)]
+
+
+def test_leftover_substitute_keeps_the_quorum() -> None:
+    """A silent voter is deleted if the leftover substitute of another one serves in its zone."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    ((fullest, _),) = web.zones.most_common(1)
+    silent, substitute = sorted(name for name in web.vms if web.vms[name].zone == fullest)
+    original = min(web.vms.keys() - {silent, substitute})
+    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+    set_health(web, silent, Health.UNKNOWN)
+    web.edit(replicas=3, quorum={})
+    web.ask(silent)
+    web.converge()
+    assert web.names("create", "delete") == [silent]
