@@ -15,6 +15,7 @@ from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
+from providers.simulated.world.backend_pools import pools_of
 from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.invariants import features
@@ -457,9 +458,10 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     waited = truth.world.now - truth.drains_begun.get(name, truth.world.now)
     is_over = waited >= 60 * drain.timeout_minutes
     is_down = any(moment.vms[name].down_in for moment in one.moments)
-    # An adopted VM is behind no load balancer, so there are no connections to stop or to wait for.
-    is_down |= name in truth.adopted
-    is_over |= name in truth.adopted and not drain.hooks
+    # A VM that is adopted, or from a truncated spec, is behind no load balancer: it has no connections to stop or to wait for.
+    is_unbalanced = not pools_of(truth.world.region.world, one.vm)
+    is_down |= is_unbalanced
+    is_over |= is_unbalanced and not drain.hooks
     may_skip = truth.world.pool_was_refused and (bool(drain.hooks) or (is_over and not drain.waits))
     answers = truth.world.hooks.drained.get(name, {})
     # Once a deallocation is recorded, the drain is over, and any process may repeat the request.
