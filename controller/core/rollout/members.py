@@ -154,15 +154,31 @@ def _has_other_image(
     version = member.instance.image_version or ""
     unwanted = progress.image if progress.state is State.ROLLED_BACK else progress.good_image
     if progress.changes_image and not member.adopted and version == unwanted:
-        return True
-    is_behind = _has_superseded_image(context, progress, member)
-    if not (is_behind or _has_abandoned_image(context, progress, member)):
-        return False
+        # If the new version has been deleted since, a successor would get this one again.
+        is_done = progress.state is State.DONE
+        proven = (
+            image_history.proven_at(_history(context, pool), progress.image) if is_done else None
+        )
+        return proven is None or _predates(member, proven)
+    if _has_superseded_image(context, progress, member):
+        entries = _history(context, pool)
+        # A version that is not on record is from before the fleet followed its image.
+        was_followed = any(entry.version == version for entry in entries)
+        # The proven version may be one of another image, or have been deleted before the VM was created.
+        proven = image_history.proven_at(entries, progress.good_image)
+        return was_followed and proven is not None and _predates(member, proven)
+    is_abandoned = _has_abandoned_image(context, progress, member)
+    return is_abandoned and image_history.has_failed(_history(context, pool), version)
+
+
+def _history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
     history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
-    entries = image_history.of_image(history, image_history.image_id(pool.template))
-    # A version that is not on record is from before the fleet followed its image.
-    was_followed = any(entry.version == version for entry in entries)
-    return was_followed if is_behind else image_history.has_failed(entries, version)
+    return image_history.of_image(history, image_history.image_id(pool.template))
+
+
+def _predates(member: Member, moment: datetime) -> bool:
+    created = member.instance.created_at
+    return created is None or created < moment
 
 
 def _has_superseded_image(context: PlanningContext, progress: Progress, member: Member) -> bool:

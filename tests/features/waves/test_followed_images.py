@@ -499,3 +499,54 @@ def test_revert_beside_held_vm_skips_steps() -> None:
     web.hold(vm(1), value=None)
     web.converge()
     assert web.images == {V1: 5}
+
+
+def test_edit_after_deleted_version_replaces_nothing() -> None:
+    """A VM that got an earlier version because the proven one was deleted is still changed in place."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.settle("Done")
+    web.edit(template=template("latest", userData={"inline": "first"}))
+    web.run(25)
+    web.region.delete_image(V1)
+    web.skip(120)
+    web.edit(replicas=3)
+    web.converge()
+    assert web.images == {V1: 2, first: 1}
+    web.forget()
+    web.edit(template=template("latest", userData={"inline": "second"}))
+    web.converge()
+    assert not web.sent("delete")
+
+
+def test_other_image_has_missed_no_version() -> None:
+    """VMs that try another image with lower version numbers are still changed in place."""
+    web = RunningFleet(replicas=4, template=template("latest"), update=_following(minAgeDays=0))
+    image = template("latest")["image"]
+    web.region.publish_image(V1, ":".join(image[key] for key in ("publisher", "offer", "sku")))
+    web.settle("Done")
+    other = {"image": image | {"sku": "minimal"}}
+    steps = [{"members": 2, "bakeMinutes": 600}]
+    web.edit(
+        template=template("latest") | other, update=_following(minAgeDays=0) | {"steps": steps}
+    )
+    web.run(20)
+    trying = {name for name, one in web.vms.items() if "minimal" in str(one.document)}
+    assert len(trying) == 2
+    web.edit(template=template("latest", userData={"inline": "edited"}) | other)
+    web.run(25)
+    assert trying <= web.vms.keys()
+
+
+def test_growth_after_deleted_version_ends() -> None:
+    """If the version that was rolled out is deleted, a new VM with the one before it is not replaced again and again."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.settle("Done")
+    web.region.delete_image(V1)
+    web.skip(120)
+    web.forget()
+    web.edit(replicas=3)
+    web.run(30)
+    assert not web.sent("delete")
+    assert web.images == {V1: 2, first: 1}
