@@ -326,7 +326,11 @@ def pause_daemon_during_deletion(setup: LeaseSetup, count: int, stop_seconds: fl
     assert trail_of(first).count(INTENT) == intents
     assert setup.cloud.requests[asked:] == []
     setup.write_spec(5)
-    setup.until("the fleet has grown again", lambda: len(setup.cloud.members) == 5)
+    # The region shows a VM a moment before the server has recorded its request.
+    setup.until(
+        "the fleet has grown again",
+        lambda: len({*setup.cloud.members} & {*setup.cloud.members_with("PUT", 201)}) == 5,
+    )
     check_members(setup)
     return Result(
         takeover=taken - stopped[0],
