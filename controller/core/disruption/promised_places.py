@@ -70,7 +70,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         found = _weakened_by_helper(context, member)
         # No scale-in will come first: the floor keeps the VMs that work while this one may not.
         if found or _surplus(context, context.pools[member.name]):
-            return found
+            return found or _lacks_move(context, member)
     return context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
@@ -109,6 +109,18 @@ def obstacle_to_deletion(
         return found
     if successor := _successors(context).get(member.name):
         return _waits_for_successor(context, member, successor)
+    return _needed_in_place(context, member)
+
+
+def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a VM needs a move, for which a helper has used the surge. A mark would keep that helper from being deleted."""
+    own = context.members_of(context.pools[member.name], context.by_phase.active)
+    return _needed_in_place(context, member) if kept_promises.find_helpers(context, own) else None
+
+
+def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
+    pool = context.pools[member.name]
     leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
     unsure = {member.name, *leaving}
     unsure.update(name for name in context.availability if _is_worse(context, name, member))

@@ -704,3 +704,22 @@ def test_leftover_substitute_keeps_the_quorum() -> None:
     web.ask(silent)
     web.converge()
     assert web.names("create", "delete") == [silent]
+
+
+def test_silent_substitute_goes_before_needed_voter() -> None:
+    """A silent voter that its zone needs gets a successor after the silent leftover substitute in another zone is deleted."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    web.missing = 1
+    ((fullest, _),) = web.zones.most_common(1)
+    original, substitute = sorted(name for name in web.vms if web.vms[name].zone == fullest)
+    needed = min(web.vms.keys() - {original, substitute})
+    web.ask(needed)
+    web.until(lambda: web.disruption_records[needed].asks_for_successor)
+    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+    for name in (needed, substitute):
+        set_health(web, name, Health.UNKNOWN)
+    web.edit(replicas=3, quorum={})
+    web.converge()
+    assert web.names("delete") == [substitute, needed]
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
