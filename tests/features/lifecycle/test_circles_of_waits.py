@@ -723,3 +723,18 @@ def test_silent_substitute_goes_before_needed_voter() -> None:
     web.converge()
     assert web.names("delete") == [substitute, needed]
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_own_substitute_keeps_no_voter_unmarked() -> None:
+    """A rollout replaces a silent voter that its zone needs, although its own substitute serves in another zone."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    ((fullest, _),) = web.zones.most_common(1)
+    substitute = max(name for name in web.vms if web.vms[name].zone == fullest)
+    needed = min(name for name in web.vms if web.vms[name].zone != fullest)
+    web.by_hand(substitute, TagChange({tags.SUBSTITUTE_FOR: needed}))
+    set_health(web, needed, Health.UNKNOWN)
+    web.edit(NEW, replicas=3, quorum={}, update=quick(maxSurge=2))
+    web.converge()
+    assert web.images == {NEW: 3}
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
