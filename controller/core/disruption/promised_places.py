@@ -263,6 +263,7 @@ def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     together = min(_surplus(context, pool), budget_of(context.fleet, pool).total)
     without = counts - Counter({_place(context, member): together})
     promise = kept_promises.needing_moves(context, pool, without={member.name})
+    # Both are asked: without the victims the pool may lack VMs, and those count as being created where they help.
     if not promise and (victims := context.marked_for_scale_in):
         promise = kept_promises.needing_moves(context, pool, without={member.name, *victims})
     promise = promise or _promises(context).broken_by(counts, without, pool.name)

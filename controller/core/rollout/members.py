@@ -177,6 +177,7 @@ def _history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
 
 
 def _predates(member: Member, moment: datetime) -> bool:
+    """Whether a VM was created before a time. One without a creation time counts as older."""
     created = member.instance.created_at
     return created is None or created < moment
 
