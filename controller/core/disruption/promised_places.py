@@ -113,14 +113,16 @@ def obstacle_to_deletion(
 
 
 def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
-    """Return that a VM needs a move, for which a helper has used the surge. A mark would keep that helper from being deleted.
+    """Return that a VM needs a move, for which helpers have used up the surge. A mark would keep them from being deleted.
 
     Its own substitute is no obstacle: once the VM is marked, that one is no helper any more, and the move can begin.
     """
-    own = context.members_of(context.pools[member.name], context.by_phase.active)
+    pool = context.pools[member.name]
+    own = context.members_of(pool, context.by_phase.active)
     helpers, stays = kept_promises.find_helpers(context, own), find_doubles(context, own)
-    is_surge_used = any(stays[name] != member.name for name in helpers)
-    return _needed_in_place(context, member) if is_surge_used else None
+    others = [name for name in helpers if stays[name] != member.name]
+    can_move = kept_promises.surge_for_moves(context.fleet, pool, others) > 0
+    return None if can_move else _needed_in_place(context, member)
 
 
 def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None:

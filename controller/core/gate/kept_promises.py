@@ -188,7 +188,7 @@ def moves(
 ) -> Iterator[tuple[Pool, int, dict[str, int]]]:
     """Yield each pool whose new VMs would let a scale-in go on, with how many it gets now and the room in each domain.
 
-    There are none while other VMs change, and at most as many as the surge.
+    There are none while other VMs change, and at most as many as helpers leave of the surge.
     """
     by_phase, marked = context.by_phase, being_replaced(context)
     # A VM keeps its place until its replacement is recorded.
@@ -202,16 +202,21 @@ def moves(
     if not (rule and survival) or is_changing or context.lost or is_scale_in_unapproved(context):
         return
     group = rule.promises.pools(survival)
-    # A helper or the successor of another VM has used the surge, also in the pass in which that VM loses its turn.
-    helpers = find_helpers(context, by_phase.active)
-    own = (vm for pool in group for vm in context.members_of(pool, by_phase.active))
-    if any(vm.instance.tags.get(REPLACES) in marked or vm.name in helpers for vm in own):
+    # The successor of another VM comes first, also in the pass in which that VM loses its turn.
+    own = [vm for pool in group for vm in context.members_of(pool, by_phase.active)]
+    if any(vm.instance.tags.get(REPLACES) in marked for vm in own):
         return
+    helpers = find_helpers(context, own)
     for pool in sorted(group, key=lambda pool: pool is not shrinking):
         room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
-        if any(room.values()) and rule.left[pool.name] >= pool.count:
-            surge = max(1, budget_of(context.fleet, pool).surge)
+        surge = surge_for_moves(context.fleet, pool, helpers)
+        if surge and any(room.values()) and rule.left[pool.name] >= pool.count:
             yield pool, min(rule.lacking(survival), surge), room
+
+
+def surge_for_moves(fleet: Fleet, pool: Pool, helpers: Collection[str]) -> int:
+    """Return how many moves fit beside the ``helpers``. Without any, one move is allowed even if ``maxSurge`` is 0."""
+    return max(0, max(1, budget_of(fleet, pool).surge) - len(helpers))
 
 
 def being_restarted(context: PlanningContext) -> list[Member]:

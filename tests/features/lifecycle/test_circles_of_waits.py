@@ -738,3 +738,24 @@ def test_own_substitute_keeps_no_voter_unmarked() -> None:
     web.converge()
     assert web.images == {NEW: 3}
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+class _WithSpare(RunningFleet):
+    def ceiling(self) -> int:
+        return super().ceiling() + 1
+
+
+def test_serving_substitute_leaves_surge_for_move() -> None:
+    """A silent VM that ``spare: Zone`` needs is replaced if the surge has room beside a leftover substitute that serves."""
+    web = _WithSpare(replicas=4, update=quick(maxSurge=2, maxUnavailable=1))
+    web.skip(A_DAY)
+    ((fullest, _),) = web.zones.most_common(1)
+    original, substitute = sorted(name for name in web.vms if web.vms[name].zone == fullest)
+    needed = min(web.vms.keys() - {original, substitute})
+    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+    set_health(web, needed, Health.UNKNOWN)
+    web.edit(replicas=2, spare="Zone")
+    web.ask(needed)
+    web.converge()
+    assert needed not in web.vms
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
