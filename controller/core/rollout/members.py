@@ -150,25 +150,37 @@ def is_half_changed(member: Member) -> bool:
 def _has_other_image(
     context: PlanningContext, pool: Pool, progress: Progress, member: Member
 ) -> bool:
-    """Whether a VM has the version that the rollout or rollback leaves, or one that an earlier rollout or rollback had to leave it."""
+    """Whether a VM has a version of its image that this rollout or rollback leaves, or that an earlier one had to leave it."""
     version = member.instance.image_version or ""
     unwanted = progress.image if progress.state is State.ROLLED_BACK else progress.good_image
     if progress.changes_image and not member.adopted and version == unwanted:
-        # If the new version has been deleted since, a successor would get this one again.
-        is_done = progress.state is State.DONE
-        proven = (
-            image_history.proven_at(_history(context, pool), progress.image) if is_done else None
-        )
-        return proven is None or _predates(member, proven)
+        return not _is_from_after_rollout(context, pool, progress, member)
     if _has_superseded_image(context, progress, member):
-        entries = _history(context, pool)
-        # A version that is not on record is from before the fleet followed its image.
-        was_followed = any(entry.version == version for entry in entries)
-        # The proven version may be one of another image, or have been deleted before the VM was created.
-        proven = image_history.proven_at(entries, progress.good_image)
-        return was_followed and proven is not None and _predates(member, proven)
+        return _has_missed_rollout(context, pool, progress, member)
     is_abandoned = _has_abandoned_image(context, progress, member)
     return is_abandoned and image_history.has_failed(_history(context, pool), version)
+
+
+def _is_from_after_rollout(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether a VM is newer than a finished rollout. Then the new version has been deleted, and no successor would get it."""
+    if progress.state is not State.DONE:
+        return False
+    proven = image_history.proven_at(_history(context, pool), progress.image)
+    return proven is not None and not _predates(member, proven)
+
+
+def _has_missed_rollout(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether a VM with a superseded version existed when the last proven one was rolled out."""
+    entries = _history(context, pool)
+    # A version that is not on record is from before the fleet followed its image.
+    was_followed = any(entry.version == member.instance.image_version for entry in entries)
+    # The proven version may be one of another image, or have been deleted before the VM was created.
+    proven = image_history.proven_at(entries, progress.good_image)
+    return was_followed and proven is not None and _predates(member, proven)
 
 
 def _history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
