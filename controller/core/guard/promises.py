@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.guard import disruption
 from controller.core.model import tag_values
+from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import PLACE, REPLACES, SUBSTITUTE_FOR, VACATED
 
@@ -65,12 +66,20 @@ def _replacements(
         old not in marked or vm.name in marked for old, vm in successors.items()
     ):
         return
+    # A VM whose replacement the plan postpones may stay instead of its successor.
+    postponed = {work.instance for work in plan.disruptions if work.stage is Stage.PENDING}
+    kept = {
+        successors[vm.name].name: vm for vm in vms if vm.name in postponed and vm.name in successors
+    }
+    outcomes = (staying, [kept.get(vm.name, vm) for vm in staying])
     deleted = _victims(plan, _BY_CHOICE)
     for old in (vm for vm in vms if vm.name in deleted and vm.name in successors):
         new = successors[old.name]
         pool = next(pool for pool in fleet.pools if old in _of_pool(vms, pool))
-        unmoved = [old if vm is new else vm for vm in staying]
-        if _domain(fleet, old) in _domains(fleet) and _is_worse(fleet, pool, unmoved, staying):
+        if _domain(fleet, old) in _domains(fleet) and all(
+            _is_worse(fleet, pool, [old if vm is new else vm for vm in after], after)
+            for after in outcomes
+        ):
             yield f"{old.name} would be replaced by {new.name}, whose place weakens the spread that the spec promises"
 
 

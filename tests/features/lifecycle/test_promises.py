@@ -220,6 +220,26 @@ def test_guard_refuses_a_weaker_spread() -> None:
     assert "weakens the spread" in violation
 
 
+def test_guard_counts_a_kept_vm() -> None:
+    """If only one of two VMs may move to the same zone, the guard lets it go in the pass that withdraws the other's replacement."""
+    placement = {**THREE_ZONES, "maxSkew": 2}
+    web = Web(
+        replicas=5, update=quick(maxSurge=2), placement=placement, drain={"timeoutMinutes": 20}
+    )
+    fullest = [web.vms[vm(1)].zone, web.vms[vm(2)].zone]
+    web.edit(placement={**placement, "exclude": fullest})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    web.ask(vm(2))
+    web.until(lambda: vm(7) in web.serving)
+    web.skip(30)
+    web.fill(*fullest)
+    web.edit(placement=THREE_ZONES)
+    web.run(60)
+    assert web.vms.keys() & {vm(1), vm(2)} == {vm(2)}
+    assert sorted(Counter(web.vms[name].zone for name in web.serving).values()) == [1, 2, 2]
+
+
 def test_guard_keeps_quorum_in_scale_in() -> None:
     """A plan that empties a zone breaks a rule of the guard if the VMs are voters."""
     web = Web(replicas=4)
