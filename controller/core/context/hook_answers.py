@@ -44,6 +44,17 @@ def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) 
     return replace(memory, hook_answers=(*kept, *new))
 
 
+def without_absent_voters(memory: Memory, calls: Sequence[HookCall]) -> Memory:
+    """Forget the answers about voters that a plan does not ask about, so that their quiet time begins anew when they run again."""
+    asked = set(map(_subject, calls))
+    kept = tuple(
+        answer
+        for answer in memory.hook_answers
+        if answer.call.phase is not HookPhase.ADMIT or _subject(answer.call) in asked
+    )
+    return memory if kept == memory.hook_answers else replace(memory, hook_answers=kept)
+
+
 def _subject(call: HookCall) -> tuple[str, str, bool]:
     return call.hook, call.member or call.id, call.phase is HookPhase.ADMIT
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context import hook_answers
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.disruption.pace import read_pace
 from controller.core.model import interventions, young_spot
@@ -114,6 +115,7 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
     if memory.young_spot:
         deleted = (victim.instance for step in plan.deletes for victim in step.victims)
         memory = young_spot.after_deletions(memory, deleted)
+    memory = hook_answers.without_absent_voters(memory, plan.hook_calls)
     outages = dict(memory.outages) | dict.fromkeys(plan.outages, now)
     return replace(
         memory,

@@ -16,7 +16,14 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Action
-from providers.base import OrphanQuery, PowerState, ScaleSetRef, ScaleSetSnapshot, SingleDelete
+from providers.base import (
+    OrphanQuery,
+    PowerOperation,
+    PowerState,
+    ScaleSetRef,
+    ScaleSetSnapshot,
+    SingleDelete,
+)
 from providers.middleware import Middleware
 from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
@@ -172,6 +179,24 @@ def test_quiet_time_is_not_repeated() -> None:
     web.edit(quorum={})
     web.converge()
     assert tags.ADMITTED not in web.tags
+
+
+@pytest.mark.parametrize("stopped", [[vm(1)], [vm(1), vm(2), vm(3)]], ids=["drained", "all"])
+def test_quiet_time_begins_after_a_stop(stopped: list[str]) -> None:
+    """Answers from before a voter was off do not count towards its ``quietSeconds``."""
+    web, _ = group(update=quick(0, maxUnavailable=1))
+    web.hooks.quiet_seconds = 240
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(10)
+    for name in stopped:
+        web.by_hand(name, PowerOperation.DEALLOCATE)
+    web.run(3)
+    for name in stopped:
+        web.by_hand(name, PowerOperation.START)
+    started = web.minute
+    web.skip(2)
+    web.until(lambda: "1" in web.tags.get(tags.ADMITTED, "").split())
+    assert web.minute - started >= 2 + 4
 
 
 def test_one_hook_drains_and_admits() -> None:
