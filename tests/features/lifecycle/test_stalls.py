@@ -188,3 +188,32 @@ def test_single_passes_see_refused_move() -> None:
         found.append(web.stalled)
         web.skip(45)
     assert found[1:] == ["Promise"] * 8
+
+
+def _after_shutdown() -> RunningFleet:
+    """Return four voters that were all off, of which the spec wants three. One VM of each zone has been started again."""
+    web = RunningFleet({"votes": lambda _: HookResult.DONE}, quorum={"admit": "votes"})
+    web.skip(A_DAY)
+    web.edit(replicas=4)
+    web.converge()
+    for name in web.vms:
+        web.by_hand(name, PowerOperation.DEALLOCATE)
+    web.run(3)
+    for name in (vm(1), vm(2), vm(3)):
+        web.by_hand(name, PowerOperation.START)
+    web.skip(5)
+    web.edit(replicas=3)
+    return web
+
+
+def test_returning_voters_stall_nothing() -> None:
+    """A stopped VM stalls nothing while its scale-in waits only for voters that the hook has just confirmed."""
+    _converge_without_stall(_after_shutdown())
+
+
+def test_returning_voters_hide_no_lock() -> None:
+    """The fleet is stalled if a lock keeps the scale set from recording the voters that the hook confirms."""
+    web = _after_shutdown()
+    web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
+    web.run(30)
+    assert web.stalled == "Locked", web.said
