@@ -135,13 +135,14 @@ def waits_for_rollout(context: PlanningContext) -> bool:
 
 
 def _is_empty(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a pool has no VMs to roll out to, and the template of new ones will not change by itself.
+    """Whether a pool has no VMs to roll out to, and the template of new ones will not change soon.
 
-    Its rollout lasts until a scale-out, or until a person ends its pause.
+    Its rollout lasts until a scale-out, the end of its pause, or the end of a wait for fleets that have stopped or bake.
     """
     source = context.decisions.sources.get(pool.name)
     has_place = pool.count and not members.has_no_place(context, pool, progress)
-    if has_place or source is None or (source.allowed is not None and not progress.pause):
+    is_held = progress.pause or (progress.waits and not progress.waits.passes)
+    if has_place or source is None or (source.allowed is not None and not is_held):
         return False
     warm = (one for one in context.observed.warm if context.pool_of(one) is pool)
     return not any(is_kept(context, one) for one in warm)

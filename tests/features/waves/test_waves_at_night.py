@@ -16,8 +16,9 @@ from controller.engine.observe.other_fleets import SourcedFleet
 from controller.engine.observe.waves import WaveReader
 from providers.errors import Transient
 from providers.operations import TagChange
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import NEW, quick, template
+from tests.harness.running_fleet import NEW, OLD, quick, template
 
 pytestmark = pytest.mark.slow
 
@@ -228,3 +229,25 @@ def test_adopted_vm_runs_at_night() -> None:
     _skip_to(world, 240)
     world.until(lambda: world.images("prod") == [NEW])
     assert NEW in world.images("dev")
+
+
+def test_empty_pool_keeps_warm_vm() -> None:
+    """A pool without load gets a warm VM with the proven template while an earlier wave has failed, and a new one after the correction."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    del world.specs["prod"]["replicas"]
+    world.services = [replace(found, samples=_NoMetrics()) for found in world.services]
+    idle = {"minReplicas": 0, "maxReplicas": 1, "stabilizationMinutes": 1, "schedules": [PAST]}
+    world.edit("prod", autoscale=idle)
+    world.until(lambda: not world.images("prod"))
+    world.region.add(BadTemplate(image=NEW))
+    world.edit(*ENVS, template=template(NEW))
+    world.edit("prod", autoscale=idle | {"warm": {"members": 1}})
+    world.until(lambda: world.state("dev") == "RolledBack")
+    world.run(10)
+    assert _warm_images(world) == [OLD]
+    world.edit(*ENVS, template=template("3.0.0"))
+    world.until(lambda: _warm_images(world) == ["3.0.0"])
+
+
+def _warm_images(world: ManyFleets) -> list[str]:
+    return [vm.instance.image_version for vm in world.reports["prod"].observed.warm]
