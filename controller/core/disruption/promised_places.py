@@ -182,17 +182,19 @@ def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> 
 
     Its own successor may find no capacity or fail. Then another VM stays, and it is unknown which.
     """
-    successors, pool = _successors(context), context.pools[member.name]
+    successors, pool = _successors_after_retries(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
     # A VM in doubt may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
     is_in_doubt = context.health[member.name] is not Answer.YES
     if _surplus(context, pool) or (is_in_doubt and budget_of(context.fleet, pool).missing):
         return None
-    others = (vm for vm in context.by_phase.active if vm.name in successors)
+    others = [vm for vm in context.by_phase.active if vm.name in successors]
+    still_counted = (vm for vm in others if vm.name not in _successors(context))
+    counts = _lasting(context) - _count(context, still_counted)
     origin = context.topology.domain_of(member)
     broken = (
-        _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
+        _promises(context).broken_by_move(counts, pool.name, origin, domain)
         for domain in context.domains(context.members_of(pool, others))
     )
     promise = next(filter(None, broken), None)
@@ -481,6 +483,17 @@ def _vacancies(context: PlanningContext) -> Counts:
 @once_per_context
 def _successors(context: PlanningContext) -> Mapping[str, Member]:
     """Return the successors by the names of the VMs that they are replacing."""
+    return _find_successors(context, retried=())
+
+
+@once_per_context
+def _successors_after_retries(context: PlanningContext) -> Mapping[str, Member]:
+    """Return the ``_successors`` with those that only fill the gap of a failed creation, until that is tried again."""
+    uncounted = (vm for vm in context.by_phase.failed if not context.counts(vm))
+    return _find_successors(context, retried=uncounted)
+
+
+def _find_successors(context: PlanningContext, retried: Iterable[Member]) -> Mapping[str, Member]:
     replaced = kept_promises.being_replaced(context)
     if not replaced:
         return {}
@@ -488,6 +501,7 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
     # Beyond the surplus, a tag is from an earlier replacement that was not completed. A vacancy hides a surplus VM.
     surplus = context.surplus()
     surplus.update(pool for pool, _ in read_vacated(context.observed).had.elements())
+    surplus.update(context.pools[vm.name].name for vm in retried)
     for member in reversed(context.by_phase.active):
         old, pool = member.instance.tags.get(tags.REPLACES, ""), context.pools[member.name]
         is_successor = old in replaced and context.pools.get(old) is pool and old not in found

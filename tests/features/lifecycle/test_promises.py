@@ -815,3 +815,18 @@ def test_growing_group_keeps_the_cap() -> None:
     web.edit(update={"maxSurge": 3}, **pools(a=0, b=5))
     web.run(20)
     assert web.zones == {"1": 2, "2": 1, "3": 1}
+
+
+def test_failed_creation_hides_no_successor() -> None:
+    """While a scale-out fails in a full zone, the VM there does not go first beside another's successor, so a lower count is even."""
+    update = quick(maxSurge=1, maxUnavailable=1) | {"steps": []}
+    web = Web(update=update, sizes=["Standard_D2s_v5", "Standard_D2as_v5"])
+    web.fill(web.vms[vm(1)].zone)
+    web.edit(NEW)
+    web.one_pass()
+    web.edit(replicas=5)
+    web.pass_seconds = 120
+    web.until(lambda: {vm(1), vm(2)} - web.vms.keys())
+    web.edit(replicas=3)
+    web.run(30)
+    assert Counter(web.vms[name].zone for name in web.serving) == {"1": 1, "2": 1, "3": 1}
