@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
-from providers.base import InstanceRequest, Priority
+from providers.base import InstanceRequest, Priority, ProvisioningState
 from providers.documents import mapping_in
 from providers.simulated.world import instances
 from providers.simulated.world.lifecycle import POWER_RULES, WITHOUT_HOST, Phase
@@ -73,6 +73,7 @@ def _join(world: World, event: ForeignInstance, at: float) -> bool:
     hosts = [
         scale_set
         for scale_set in world.sets.values()
+        if scale_set.state is not ProvisioningState.DELETING
         if event.scale_set is None or event.scale_set.casefold() == scale_set.ref.name.casefold()
     ]
     for scale_set in hosts:
