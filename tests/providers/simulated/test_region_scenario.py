@@ -189,9 +189,9 @@ def test_foreign_vm_joins_scale_set() -> None:
 
 def test_no_vm_joins_a_deleted_set() -> None:
     """A VM of the scenario does not join a scale set that is being deleted, which refuses every other creation too."""
-    region = a_region()
+    region = a_region(foreign_instances=(ForeignInstance(at=1001, name="guest"),))
+    region.clock.advance(1000 - region.clock.elapsed)
     region.delete_set(REF)
-    region.add(ForeignInstance(at=region.clock.elapsed + 1, name="guest"))
     region.clock.advance(SETTLE_SECONDS)
     found = region.observe(REF)
     assert (found.scale_set, found.instances) == (None, ())
