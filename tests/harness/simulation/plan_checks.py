@@ -77,7 +77,8 @@ def violations(
             and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
-            found += [("spread", words) for words in spread_is_even(seen, part)]
+            crowded = _crowded_zones(observed, plan, part, fleet) if fleet else set()
+            found += [("spread", words) for words in spread_is_even(seen, part, crowded)]
     return [(invariant, f"{plan.fleet}: {words}") for invariant, words in found]
 
 
@@ -278,11 +279,29 @@ def only_empty_sets_deleted(observed: Observed, plan: Plan) -> Iterator[str]:
         yield f"its scale set is deleted with {len(observed.members)} VMs in it"
 
 
-def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
+def _crowded_zones(observed: Observed, whole: Plan, part: Plan, fleet: Fleet) -> set[str]:
+    """Return the zones in which each successor of a pool would take the whole fleet further beyond ``maxSkew``."""
+    live = [vm for vm in observed.owned if _phase(observed, vm) is not Phase.DELETING]
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in live}.intersection(whole.replacing)
+    places = {vm.name: domain_of(vm.instance) for vm in live if vm.name not in succeeded}
+    origins = [places[step.replaces] for step in part.creates if step.replaces in places]
+    if not origins or len(origins) < len(part.creates):
+        return set()
+    zones, counts = whole.spread.before, Counter(places.values())
+
+    def skew(origin: str | None = None, target: str | None = None) -> int:
+        after = [counts[zone] - (zone == origin) + (zone == target) for zone in zones]
+        return max(after) - min(after)
+
+    limit = max(skew(), fleet.placement.max_skew)
+    return {zone for zone in zones if all(skew(origin, zone) > limit for origin in origins)}
+
+
+def spread_is_even(observed: Observed, plan: Plan, crowded: set[str]) -> Iterator[str]:
     """New VMs go to the zones with the fewest VMs, and a scale-in deletes from the zones with the most.
 
     This is checked only if nothing else decides: all VMs run and have the same priority, none is protected, and no
-    change was blocked. VMs that are being replaced do not count.
+    change was blocked. VMs that are being replaced do not count, and no successor needs to go to a ``crowded`` zone.
     """
     owned = [one for one in observed.owned if _phase(observed, one) is not Phase.DELETING]
     owned = [one for one in owned if one.name not in plan.replacing]
@@ -315,7 +334,7 @@ def spread_is_even(observed: Observed, plan: Plan) -> Iterator[str]:
     for _ in range(sum(one.name in gone for one in owned)):
         best[max(best, key=lambda zone: best[zone])] -= 1
     for _ in plan.creates:
-        best[min(best, key=lambda zone: best[zone])] += 1
+        best[min(best, key=lambda zone: (zone in crowded, best[zone]))] += 1
     found = Counter(counts)
     found.subtract(domain_of(one.instance) for one in owned if one.name in gone)
     found.update(map(domain_of, plan.creates))
