@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeAlias
 
 from controller.core.model import disruptions
-from controller.core.model.availability import AvailabilitySource
 from controller.core.model.companions import CompanionPlan
 from controller.core.model.disruptions import Migrate
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
@@ -483,14 +482,8 @@ class Plan:
 
     @property
     def awaits_start(self) -> bool:
-        """Whether a VM is starting, and has time left for that, or is a voter whose admission only has to be recorded."""
-        # A lock may keep the scale set from recording it.
-        is_locked = any(blocked.reason is Prevented.LOCKED for blocked in self.obstacles)
-        return any(
-            found.since or (found.source is AvailabilitySource.ADMIT_HOOK and not is_locked)
-            for found in self.not_available.values()
-            if found.is_starting
-        )
+        """Whether a VM is starting, and has time left for that."""
+        return any(found.is_starting and found.since for found in self.not_available.values())
 
     @property
     def continues_at(self) -> tuple[datetime, ...]:

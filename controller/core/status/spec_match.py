@@ -236,9 +236,15 @@ def _in_hand(plan: Plan) -> set[str]:
         is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
         return _is_automatic(work) and not (is_later and work.pool in stopped)
 
+    is_admitting = any(
+        found.is_starting and found.source is AvailabilitySource.ADMIT_HOOK
+        for found in plan.not_available.values()
+    )
+
     def is_delay(wait: Blocked) -> bool:
         awaits_first_value = wait.reason is Prevented.IDLE_UNKNOWN and wait.until is not None
-        return wait.reason in SELF_ENDING or awaits_first_value
+        awaits_voter = wait.reason in {Prevented.QUORUM, Prevented.PROMISE} and is_admitting
+        return wait.reason in SELF_ENDING or awaits_first_value or awaits_voter
 
     delayed = {one.instance for one in plan.obstacles if one.instance and is_delay(one)}
     return delayed | {work.instance for work in plan.disruptions if is_in_hand(work)}

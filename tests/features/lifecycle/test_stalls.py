@@ -211,9 +211,11 @@ def test_returning_voters_stall_nothing() -> None:
     _converge_without_stall(_after_shutdown())
 
 
-def test_returning_voters_hide_no_lock() -> None:
+@pytest.mark.parametrize(("replicas", "reason"), [(3, "Locked"), (4, "InstancesStopped")])
+def test_returning_voters_hide_no_stall(replicas: int, reason: str) -> None:
     """The fleet is stalled if a lock keeps the scale set from recording the voters that the hook confirms."""
     web = _after_shutdown()
+    web.edit(replicas=replicas)
     web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
     web.run(30)
-    assert web.stalled == "Locked", web.said
+    assert web.stalled == reason, web.said
