@@ -294,7 +294,9 @@ def _crowded_zones(observed: Observed, whole: Plan, part: Plan, fleet: Fleet) ->
         return max(after) - min(after)
 
     limit = max(skew(), fleet.placement.max_skew)
-    return {zone for zone in zones if all(skew(origin, zone) > limit for origin in origins)}
+    crowded = {zone for zone in zones if all(skew(origin, zone) > limit for origin in origins)}
+    # They excuse no plan that uses one of them.
+    return crowded if crowded.isdisjoint(map(domain_of, part.creates)) else set()
 
 
 def spread_is_even(observed: Observed, plan: Plan, crowded: set[str]) -> Iterator[str]:
