@@ -95,9 +95,11 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     if plan.awaits_approval:
         return None
     if not waits:
-        # While a missing VM is tried again, the plan shows no obstacle.
-        is_retry = _repeats(plan, context.memory.half_open) and _only_tries_again(context, plan)
-        return context.memory.lasting_wait if is_retry else None
+        # While a missing VM is tried again, or a VM is marked for that, the plan shows no obstacle.
+        is_retry = _repeats(plan, context.memory.half_open) or _is_attempt_due(context)
+        return (
+            context.memory.lasting_wait if is_retry and _only_tries_again(context, plan) else None
+        )
     missing = [vm for vm in context.by_phase.active if context.serving[vm.name] is not Answer.YES]
     if _is_in_progress(plan):
         if not _only_tries_again(context, plan):
@@ -112,6 +114,12 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     if has_end or is_behind_job or _awaits_event(context, plan, missing):
         return None
     return _with_cause(context, plan, waits, missing)
+
+
+def _is_attempt_due(context: PlanningContext) -> bool:
+    """Whether the last pass was stalled until the next attempt at a refused creation, and that time has come."""
+    wait = context.memory.lasting_wait
+    return bool(wait and wait.reason in _FOR_PLACES and wait.until and wait.until <= context.now)
 
 
 def _with_cause(
@@ -131,7 +139,7 @@ def _with_cause(
     # No other work is to blame if a voting group is too small to do without any of its voters.
     lacks_voter = for_vms and for_vms.reason is Prevented.QUORUM and context.fleet.count <= 2
     is_circle = (
-        _waits_for_work(plan, missing)
+        _waits_for_work(context, plan, missing)
         if causes or lacks_voter
         else any(wait.reason in _FOR_WORK for wait in waits)
     )
@@ -290,8 +298,8 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     yield from filter(None, ends - next_attempts(plan))
     # A VM counts again when its unanswered delete request can no longer arrive.
     yield from (sent + LATE_REQUEST for _, sent in context.memory.unanswered_deletes if sent)
-    if not _only_tries_again(context, plan):
-        # Work that has just begun gets time.
+    if not (context.memory.lasting_wait or _only_tries_again(context, plan)):
+        # Work that has just begun gets time, but not another attempt of a fleet that is stalled.
         streaks = read_pace(context.observed).streaks
         yield from (streak.changed_at + PROGRESS_DEADLINE for streak in streaks)
     # The age of a successor tells enough, also to a command that sees it for the first time.
@@ -317,17 +325,23 @@ def _missing_successors(plan: Plan, missing: Sequence[Member]) -> list[str]:
     return [member.name for member in missing if member.name in awaited - handled]
 
 
-def _waits_for_work(plan: Plan, missing: Sequence[Member]) -> bool:
+def _waits_for_work(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> bool:
     """Whether a VM that is not available would be repaired or replaced if other work ended.
 
     If the quorum keeps the one whose turn it is, it would keep the others too. A VM that no work brings back is the cause itself.
     """
     names = {member.name for member in missing}
-    coming = (work for work in plan.disruptions if work.is_outstanding and not is_forbidden(work))
-    if names - {work.instance for work in coming}:
+    if names - {work.instance for work in plan.disruptions if _brings_back(context, work)}:
         return False
     reasons = {wait.reason for wait in _waits(plan) if wait.instance in names}
     return Prevented.BUDGET in reasons and Prevented.QUORUM not in reasons
+
+
+def _brings_back(context: PlanningContext, work: Disruption) -> bool:
+    """Whether a VM or its successor serves after this work. A drain that a person has asked for outlasts a restart."""
+    record = context.disruption_records.get(work.instance)
+    stays_drained = record and record.stays_drained and work.action is not Action.REPLACE
+    return work.is_outstanding and not (is_forbidden(work) or stays_drained)
 
 
 def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[str]:
