@@ -13,7 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
-from controller.core.model import tag_values, tags
+from controller.core.model import tag_values, tags, unavailable_offerings
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
@@ -121,7 +121,7 @@ def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
     own = context.members_of(pool, context.by_phase.active)
     helpers, stays = kept_promises.find_helpers(context, own), find_doubles(context, own)
     others = [name for name in helpers if stays[name] != member.name]
-    can_move = kept_promises.surge_for_moves(context.fleet, pool, others) > 0
+    can_move = kept_promises.surge_for_moves(context, pool, others) > 0
     return None if can_move else _needed_in_place(context, member)
 
 
@@ -177,24 +177,52 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
     return max(0, _total(_standing(context), pool) - pool.count)
 
 
-def borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+def obstacle_to_going_first(
+    context: PlanningContext, member: Member, reason: Reason
+) -> Blocked | None:
+    """Return why a VM waits for its own successor, although ``maxUnavailable`` would let it go before."""
+    return _borrowed_place(context, member, reason) or _scarce_place(context, member, reason)
+
+
+def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+    """Return that a promise ties a healthy VM to a domain which has just refused a size. The surge can try the others without a loss."""
+    fleet, topology, pool = context.fleet, context.topology, context.pools[member.name]
+    origin, successor = topology.domain_of(member), _successors(context).get(member.name)
+    place = topology.place_of(origin)
+    if not unavailable_offerings.is_scarce(context.memory, context.observed, place):
+        return None
+    has_surge = not fleet.identity and budget_of(fleet, pool).surge > 0
+    has_host = successor not in context.by_phase.creating if successor else _surplus(context, pool)
+    is_healthy = context.health[member.name] is Answer.YES
+    if has_host or not (has_surge and is_healthy and is_bound(context, member, reason)):
+        return None
+    broken = [
+        _promises(context).broken_by_move(_lasting(context), pool.name, origin, target)
+        for target in topology.eligible
+        if target != origin
+    ]
+    if not (broken and all(broken)):
+        return None
+    words = f"it is kept until it has a successor: {broken[0]} needs that in {topology.name(origin)}, which lacks capacity"
+    return Blocked(Prevented.AVAILABILITY, words)
+
+
+def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return that this VM has no successor yet, and another that has one would weaken a promise by staying in its place.
 
     Its own successor may find no capacity or fail. Then another VM stays, and it is unknown which.
     """
-    successors, pool = _successors_after_retries(context), context.pools[member.name]
+    successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
     # A VM in doubt may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
     is_in_doubt = context.health[member.name] is not Answer.YES
     if _surplus(context, pool) or (is_in_doubt and budget_of(context.fleet, pool).missing):
         return None
-    others = [vm for vm in context.by_phase.active if vm.name in successors]
-    still_counted = (vm for vm in others if vm.name not in _successors(context))
-    counts = _lasting(context) - _count(context, still_counted)
+    others = (vm for vm in context.by_phase.active if vm.name in successors)
     origin = context.topology.domain_of(member)
     broken = (
-        _promises(context).broken_by_move(counts, pool.name, origin, domain)
+        _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
         for domain in context.domains(context.members_of(pool, others))
     )
     promise = next(filter(None, broken), None)
@@ -483,17 +511,6 @@ def _vacancies(context: PlanningContext) -> Counts:
 @once_per_context
 def _successors(context: PlanningContext) -> Mapping[str, Member]:
     """Return the successors by the names of the VMs that they are replacing."""
-    return _find_successors(context, retried=())
-
-
-@once_per_context
-def _successors_after_retries(context: PlanningContext) -> Mapping[str, Member]:
-    """Return the ``_successors`` with those that only fill the gap of a failed creation, until that is tried again."""
-    uncounted = (vm for vm in context.by_phase.failed if not context.counts(vm))
-    return _find_successors(context, retried=uncounted)
-
-
-def _find_successors(context: PlanningContext, retried: Iterable[Member]) -> Mapping[str, Member]:
     replaced = kept_promises.being_replaced(context)
     if not replaced:
         return {}
@@ -501,7 +518,6 @@ def _find_successors(context: PlanningContext, retried: Iterable[Member]) -> Map
     # Beyond the surplus, a tag is from an earlier replacement that was not completed. A vacancy hides a surplus VM.
     surplus = context.surplus()
     surplus.update(pool for pool, _ in read_vacated(context.observed).had.elements())
-    surplus.update(context.pools[vm.name].name for vm in retried)
     for member in reversed(context.by_phase.active):
         old, pool = member.instance.tags.get(tags.REPLACES, ""), context.pools[member.name]
         is_successor = old in replaced and context.pools.get(old) is pool and old not in found

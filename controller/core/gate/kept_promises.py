@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.budget import budget_of
+from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.availability import Answer
@@ -184,11 +184,11 @@ def _is_young(context: PlanningContext, member: Member) -> bool:
 
 
 def moves(
-    context: PlanningContext, active: Sequence[Member], shrinking: Pool
+    context: PlanningContext, active: Sequence[Member], shrinking: Pool, created: int
 ) -> Iterator[tuple[Pool, int, dict[str, int]]]:
     """Yield each pool whose new VMs would let a scale-in go on, with how many it gets now and the room in each domain.
 
-    There are none while other VMs change, and at most as many as helpers leave of the surge.
+    There are none while other VMs change, and at most as many as helpers and the VMs ``created`` by this plan leave of the surge.
     """
     by_phase, marked = context.by_phase, being_replaced(context)
     # A VM keeps its place until its replacement is recorded.
@@ -209,14 +209,21 @@ def moves(
     helpers = find_helpers(context, own)
     for pool in sorted(group, key=lambda pool: pool is not shrinking):
         room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
-        surge = surge_for_moves(context.fleet, pool, helpers)
+        surge = surge_for_moves(context, pool, helpers, created)
         if surge and any(room.values()) and rule.left[pool.name] >= pool.count:
             yield pool, min(rule.lacking(survival), surge), room
 
 
-def surge_for_moves(fleet: Fleet, pool: Pool, helpers: Collection[str]) -> int:
+def surge_for_moves(
+    context: PlanningContext, pool: Pool, helpers: Collection[str], created: int = 0
+) -> int:
     """Return how many moves fit beside the ``helpers``. Without any, one move is allowed even if ``maxSurge`` is 0."""
-    return max(0, max(1, budget_of(fleet, pool).surge) - len(helpers))
+    own = max(1, budget_of(context.fleet, pool).surge)
+    if not helpers:
+        return own
+    in_others = sum(number for name, number in context.surplus().items() if name != pool.name)
+    shared = fleet_budget(context.fleet).surge - in_others - created
+    return max(0, min(own, shared) - len(helpers))
 
 
 def being_restarted(context: PlanningContext) -> list[Member]:

@@ -58,7 +58,7 @@ class Ledger:
         on_trial: The pools whose new template is not proven yet.
         try_successor: Returns why the successor of a VM could not be created after some others have left.
         try_place: Returns which promise the place of its successor would weaken.
-        try_borrowing: Returns which promise another VM that has a successor would weaken by staying in its place.
+        try_going_first: Returns which promise is at risk if a VM goes before it has a successor.
         try_round: Returns what it waits for to leave together with others.
     """
 
@@ -78,7 +78,7 @@ class Ledger:
     on_trial: Mapping[str, TemplateOnTrial] = field(default_factory=dict)
     try_successor: Callable[[str, Collection[str]], Blocked | None] = lambda _name, _leaving: None
     try_place: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
-    try_borrowing: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
+    try_going_first: Callable[[Member, Reason], Blocked | None] = lambda _member, _reason: None
     try_round: Callable[[Member], Blocked | None] = lambda _member: None
 
     @property

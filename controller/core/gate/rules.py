@@ -194,10 +194,10 @@ def _successor_in_place(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 
 def _own_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """A VM that works goes before it has a successor only if no other VM could stay in its place and weaken a promise."""
+    """A VM that works goes before it has a successor only if neither a lack of capacity nor another VM in its place may weaken a promise."""
     if not proposal.deletes or proposal.early:
         return None
-    return ledger.try_borrowing(proposal.member, proposal.reason)
+    return ledger.try_going_first(proposal.member, proposal.reason)
 
 
 def _for_action(found: Blocked | None, proposal: Proposal) -> Blocked | None:

@@ -320,6 +320,21 @@ def _is_available_again(one: UnavailableOffering, observed: Observed) -> bool:
     )
 
 
+def is_scarce(memory: Memory, observed: Observed, place: str | None) -> bool:
+    """Whether a place has lacked capacity for some size, and no VM of any size has been created there since."""
+    failures = [
+        refusal.until - delay(refusal.failures)
+        for refusal in (*memory.unavailable, *memory.half_open)
+        if refusal.zone == place and is_for_capacity(refusal.code)
+    ]
+    return bool(failures) and not any(
+        member.instance.created_at >= max(failures)
+        for member in observed.managed
+        if member.instance.created_at and place_of_member(member) == place
+        if member.instance.provisioning_state is ProvisioningState.SUCCEEDED
+    )
+
+
 def _trials(one: UnavailableOffering, observed: Observed) -> Iterator[Member]:
     """Yield the VMs that were requested after the end of a refusal, including VMs of unknown age."""
     for member in observed.managed:

@@ -369,7 +369,8 @@ def _keeps_removed_voters(context: PlanningContext) -> bool:
 def _move_first(current: _Round, shrinking: Pool) -> None:
     """Add new VMs in emptier domains for a scale-in that waits for them."""
     context, changes = current.context, current.changes
-    for pool, units, room in kept_promises.moves(context, current.active, shrinking):
+    created = _created(changes)
+    for pool, units, room in kept_promises.moves(context, current.active, shrinking, created):
         if context.fleet.quorum and (_victims(changes) or _created(changes)):
             return  # Only one voter changes at a time.
         # For the cost limits, the new VMs take the places of those that the scale-in deletes afterwards.

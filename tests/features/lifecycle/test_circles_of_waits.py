@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 
 import pytest
@@ -742,20 +743,56 @@ def test_own_substitute_keeps_no_voter_unmarked() -> None:
 
 class _WithSpare(RunningFleet):
     def ceiling(self) -> int:
-        return super().ceiling() + 1
+        return super().ceiling() + len(self.fleet.pools)
+
+
+def _silence_beside_substitute(web: RunningFleet, pool: str) -> str:
+    """Make one of the four VMs of a pool a leftover substitute. Silence a VM that is alone in its zone, and return it."""
+    own = {name: found.zone for name, found in web.vms.items() if found.tags[tags.POOL] == pool}
+    ((fullest, _),) = Counter(own.values()).most_common(1)
+    original, substitute = sorted(name for name in own if own[name] == fullest)
+    needed = min(own.keys() - {original, substitute})
+    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+    set_health(web, needed, Health.UNKNOWN)
+    return needed
 
 
 def test_serving_substitute_leaves_surge_for_move() -> None:
     """A silent VM that ``spare: Zone`` needs is replaced if the surge has room beside a leftover substitute that serves."""
-    web = _WithSpare(replicas=4, update=quick(maxSurge=2, maxUnavailable=1))
+    web = _WithSpare(**pools(a=4), update=quick(maxSurge=2, maxUnavailable=1))
     web.skip(A_DAY)
-    ((fullest, _),) = web.zones.most_common(1)
-    original, substitute = sorted(name for name in web.vms if web.vms[name].zone == fullest)
-    needed = min(web.vms.keys() - {original, substitute})
-    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
-    set_health(web, needed, Health.UNKNOWN)
-    web.edit(replicas=2, spare="Zone")
+    needed = _silence_beside_substitute(web, "a")
+    web.edit(**pools(a=2), spare="Zone")
     web.ask(needed)
     web.converge()
     assert needed not in web.vms
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+@pytest.mark.parametrize(("surge", "replaced"), [(2, 0), (3, 2), (4, 2)])
+def test_moves_keep_surge_of_fleet(surge: int, replaced: int) -> None:
+    """The leftover substitutes and the moves of two pools share the surge of the fleet."""
+    web = _WithSpare(**pools(a=4, b=4), update=quick(maxSurge=surge))
+    web.skip(A_DAY)
+    silent = {_silence_beside_substitute(web, pool) for pool in "ab"}
+    web.edit(**pools(a=2, b=2), spare="Zone")
+    web.ask(*silent)
+    web.run(60)
+    assert max(done.zones.total() for done in web.passes) <= web.fleet.count + surge
+    assert len(silent - web.vms.keys()) == replaced
+
+
+@pytest.mark.parametrize("quorum", [None, {}])
+def test_drained_vm_is_no_deadlock(quorum: dict[str, str] | None) -> None:
+    """A VM that stays drained after its restart is named as the cause if a replacement waits for it, and its restart for that."""
+    web = RunningFleet(update=NO_SURGE, quorum=quorum, drain={"timeoutMinutes": 1})
+    web.skip(A_DAY)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(8)
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.ask(vm(2))
+    web.run(2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(60)
+    assert web.stalled == "Availability"
+    assert f"not available: {vm(1)}" in web.said

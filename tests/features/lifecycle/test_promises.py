@@ -817,16 +817,38 @@ def test_growing_group_keeps_the_cap() -> None:
     assert web.zones == {"1": 2, "2": 1, "3": 1}
 
 
-def test_failed_creation_hides_no_successor() -> None:
-    """While a scale-out fails in a full zone, the VM there does not go first beside another's successor, so a lower count is even."""
+def _growing_in_a_rollout(*, full: str) -> Web:
+    """Return a fleet with two sizes and two marked VMs that grows from three VMs to five. The zone of the VM ``full`` has no capacity."""
     update = quick(maxSurge=1, maxUnavailable=1) | {"steps": []}
     web = Web(update=update, sizes=["Standard_D2s_v5", "Standard_D2as_v5"])
-    web.fill(web.vms[vm(1)].zone)
+    web.fill(web.vms[full].zone)
     web.edit(NEW)
     web.one_pass()
     web.edit(replicas=5)
     web.pass_seconds = 120
+    return web
+
+
+@pytest.mark.parametrize("name", [vm(1), vm(2)], ids=["for the scale-out", "for its successor"])
+def test_no_vm_goes_first_after_refusal(name: str) -> None:
+    """A VM does not go first where Azure has just refused one of two sizes, so the fleet is even when its count falls again."""
+    web = _growing_in_a_rollout(full=name)
     web.until(lambda: {vm(1), vm(2)} - web.vms.keys())
     web.edit(replicas=3)
     web.run(30)
-    assert Counter(web.vms[name].zone for name in web.serving) == {"1": 1, "2": 1, "3": 1}
+    assert name in web.serving
+    assert Counter(web.vms[found].zone for found in web.serving) == {"1": 1, "2": 1, "3": 1}
+
+
+def test_stall_outlasts_next_attempt() -> None:
+    """A fleet stays stalled while it tries a full zone again, and not once that zone is given up."""
+    web = _growing_in_a_rollout(full=vm(3))
+    web.run(90)
+    web.until(lambda: web.stalled)
+    web.forget()
+    web.until(lambda: len(web.sent("delete")) == 3 or not web.stalled, 180)
+    assert web.stalled == "Promise"
+    web.run(3)
+    web.edit(placement={**THREE_ZONES, "exclude": [web.vms[vm(3)].zone]})
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None, web.said
