@@ -275,12 +275,12 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
     # ``rollout restart`` begins the trial again, with new VMs.
     trying = members.keys() - it.outdated - world.checker.adopted - _to_restart(it, pool)
     is_bad = TemplateOutcome.NEVER_HEALTHY in world.events.outcomes_of(version_in(pool))
-    # A VM whose change in place a hold or a request has stopped halfway does not show whether the whole template works.
+    # A VM whose change in place a hold, a request or a scale-in has stopped halfway does not show whether the whole template works.
     records = it.now.disruption_records.items()
     taken = {
         *it.now.held,
         *it.protected,
-        *(name for name, one in records if one.reason is Reason.ASKED),
+        *(name for name, one in records if one.reason in {Reason.ASKED, Reason.SCALE_IN}),
     }
     halted = {name for name in trying & taken if is_being_updated(members[name])}
     is_tried = any(
