@@ -170,9 +170,12 @@ def _unused_vacancies(
 
 
 def _with_fallback(request: PlacementRequest, wanted: dict[Priority, int]) -> dict[Priority, int]:
-    """Replace Spot VMs by Regular ones if the spec allows it and no domain has Spot capacity."""
+    """Replace Spot VMs by Regular ones if the spec allows it and no domain that they may use has Spot capacity."""
+    usable = (
+        name for name in request.topology.eligible if request.domain_room.get(name, _UNLIMITED) > 0
+    )
     if _may_fall_back(request) and not any(
-        _is_available(request, name, Priority.SPOT) for name in request.topology.eligible
+        _is_available(request, name, Priority.SPOT) for name in usable
     ):
         return {Priority.REGULAR: sum(wanted.values()), Priority.SPOT: 0}
     return wanted
