@@ -224,7 +224,15 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
         isinstance(step, Create) or step.reason is Reason.FAILED_CREATE for step in plan.steps
     )
     in_flight = any(work.is_in_flight for work in plan.disruptions)
-    return only_creates and not (has_new_vm or in_flight)
+    is_remedied = was_refused and _creates_elsewhere(context, plan)
+    return only_creates and not (has_new_vm or in_flight or is_remedied)
+
+
+def _creates_elsewhere(context: PlanningContext, plan: Plan) -> bool:
+    """Whether a plan creates a VM in a place that has refused none."""
+    refused = {found.zone for found in (*context.memory.unavailable, *context.memory.half_open)}
+    places = {place_of(step.zone, step.fault_domain) for step in plan.creates}
+    return None not in refused and not places <= refused
 
 
 def _is_about_creation(context: PlanningContext, plan: Plan) -> bool:
