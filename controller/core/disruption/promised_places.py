@@ -178,10 +178,14 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
 
 
 def obstacle_to_going_first(
-    context: PlanningContext, member: Member, reason: Reason
+    context: PlanningContext, member: Member, reason: Reason, *, has_room: bool
 ) -> Blocked | None:
-    """Return why a VM waits for its own successor, although ``maxUnavailable`` would let it go before."""
-    return _borrowed_place(context, member, reason) or _scarce_place(context, member, reason)
+    """Return why a VM waits for its own successor, although ``maxUnavailable`` would let it go before.
+
+    ``has_room``: no quota or other limit blocks the creations of the surge.
+    """
+    found = _borrowed_place(context, member, reason)
+    return found or (_scarce_place(context, member, reason) if has_room else None)
 
 
 def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:

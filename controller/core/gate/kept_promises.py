@@ -221,9 +221,19 @@ def surge_for_moves(
     own = max(1, budget_of(context.fleet, pool).surge)
     if not helpers:
         return own
-    in_others = sum(number for name, number in context.surplus().items() if name != pool.name)
+    in_others = sum(
+        _used_surge(context, other) for other in context.fleet.pools if other is not pool
+    )
     shared = fleet_budget(context.fleet).surge - in_others - created
     return max(0, min(own, shared) - len(helpers))
+
+
+def _used_surge(context: PlanningContext, pool: Pool) -> int:
+    """Count the surplus VMs of a pool that were created for work on others. Those of a mere scale-in use no surge."""
+    own, replaced = context.members_of(pool, context.by_phase.active), being_replaced(context)
+    has_work = find_doubles(context, own) or any(vm.name in replaced for vm in own)
+    most = budget_of(context.fleet, pool).surge if has_work else 0
+    return min(context.surplus()[pool.name], most)
 
 
 def being_restarted(context: PlanningContext) -> list[Member]:

@@ -74,7 +74,11 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_place=partial(promised_places.obstacle_to_deletion, context),
-        try_going_first=partial(promised_places.obstacle_to_going_first, context),
+        try_going_first=partial(
+            promised_places.obstacle_to_going_first,
+            context,
+            has_room=not early_deletion.lacks_room(draft.blocked),
+        ),
         try_round=partial(rounds.obstacle, context),
         try_successor=lambda name, leaving: successor.obstacle(
             context, find_candidates(context)[name], leaving

@@ -746,6 +746,11 @@ class _WithSpare(RunningFleet):
         return super().ceiling() + len(self.fleet.pools)
 
 
+class _WithHeldSurplus(_WithSpare):
+    def ceiling(self) -> int:
+        return super().ceiling() + 3
+
+
 def _silence_beside_substitute(web: RunningFleet, pool: str) -> str:
     """Make one of the four VMs of a pool a leftover substitute. Silence a VM that is alone in its zone, and return it."""
     own = {name: found.zone for name, found in web.vms.items() if found.tags[tags.POOL] == pool}
@@ -780,6 +785,19 @@ def test_moves_keep_surge_of_fleet(surge: int, replaced: int) -> None:
     web.run(60)
     assert max(done.zones.total() for done in web.passes) <= web.fleet.count + surge
     assert len(silent - web.vms.keys()) == replaced
+
+
+@pytest.mark.parametrize("surge", [2, "50%"])
+def test_held_surplus_uses_no_surge(surge: int | str) -> None:
+    """VMs that a hold keeps from the scale-in of one pool leave the surge to a move in another."""
+    web = _WithHeldSurplus(**pools(a=4, b=6), update=quick(maxSurge=surge, maxUnavailable=1))
+    web.skip(A_DAY)
+    web.hold(*(name for name, found in web.vms.items() if found.tags[tags.POOL] == "b"))
+    needed = _silence_beside_substitute(web, "a")
+    web.edit(**pools(a=2, b=2), spare="Zone")
+    web.ask(needed)
+    web.run(30)
+    assert needed not in web.vms
 
 
 @pytest.mark.parametrize("quorum", [None, {}])

@@ -11,7 +11,7 @@ from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
-from providers.base import Health
+from providers.base import Health, Priority
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -28,6 +28,8 @@ from tests.harness.tangled_fleet import set_health
 pytestmark = pytest.mark.slow
 
 EVEN = {"1": 2, "2": 2, "3": 2}
+TWO_SIZES = ["Standard_D2s_v5", "Standard_D2as_v5"]
+TWO_AT_ONCE = quick(maxSurge=1, maxUnavailable=1, steps=[])
 TWO_ZONES, THREE_ZONES = {"zones": ["1", "2"]}, {"zones": ["1", "2", "3"]}
 
 
@@ -819,8 +821,7 @@ def test_growing_group_keeps_the_cap() -> None:
 
 def _growing_in_a_rollout(*, full: str) -> Web:
     """Return a fleet with two sizes and two marked VMs that grows from three VMs to five. The zone of the VM ``full`` has no capacity."""
-    update = quick(maxSurge=1, maxUnavailable=1) | {"steps": []}
-    web = Web(update=update, sizes=["Standard_D2s_v5", "Standard_D2as_v5"])
+    web = Web(update=TWO_AT_ONCE, sizes=TWO_SIZES)
     web.fill(web.vms[full].zone)
     web.edit(NEW)
     web.one_pass()
@@ -852,3 +853,37 @@ def test_stall_outlasts_next_attempt() -> None:
     web.edit(placement={**THREE_ZONES, "exclude": [web.vms[vm(3)].zone]})
     web.until(lambda: web.stalled or web.last.converged)
     assert web.stalled is None, web.said
+
+
+def test_attempt_elsewhere_ends_stall() -> None:
+    """If a full zone is given up just when the next attempt there is due, the creation in another zone ends the stall."""
+    web = Web(update=quick(steps=[]))
+    full = web.vms[vm(1)].zone
+    web.fill(full)
+    web.edit(NEW)
+    web.run(50)
+    web.until(lambda: web.stalled and not (web.last.in_flight or web.plan.steps))
+    web.skip((web.plan.lasting_wait.until - web.region.clock.now).total_seconds() / 60)
+    web.edit(placement={**THREE_ZONES, "exclude": [full]})
+    web.until(lambda: web.plan.creates)
+    assert web.stalled is None, web.said
+
+
+def test_vm_goes_first_for_its_quota() -> None:
+    """If one size has no quota for a surge and the other no capacity, VMs still go first, and the rollout ends."""
+    web = Web(update=TWO_AT_ONCE, sizes=TWO_SIZES)
+    web.scenario(capacity=(CapacityLimit(0, size=TWO_SIZES[1]),), quotas={"standardDSv5Family": 6})
+    web.edit(NEW)
+    web.converge(60)
+    assert web.images == {NEW: 3}
+
+
+@pytest.mark.parametrize("update", [TWO_AT_ONCE, quick()], ids=["deleted first", "created first"])
+def test_successor_falls_back_to_regular(update: Any) -> None:
+    """A successor is Regular if the only zone that keeps the spread has no Spot capacity, although others have some."""
+    web = Web(update=update, spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
+    web.scenario(capacity=(CapacityLimit(0, "2", priority=Priority.SPOT),))
+    web.edit(NEW)
+    web.converge()
+    priorities = {found.zone: found.priority for found in web.vms.values()}
+    assert priorities == {"1": Priority.SPOT, "2": Priority.REGULAR, "3": Priority.SPOT}
