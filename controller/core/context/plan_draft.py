@@ -44,6 +44,7 @@ class PlanDraft:
         admitted: The proposals that the gate has admitted, by VM name.
         deleted: Members that leave their pools in this pass.
         placed: New VMs of each pool.
+        without_room: The pools whose creations wait for a quota, an address or a cap.
         reachable: VMs by domain after the most even plan with as many creations and deletions.
         installing: VMs on which an extension is being installed.
         preparing: Slots whose next VM waits for Azure.
@@ -71,6 +72,7 @@ class PlanDraft:
     admitted: dict[str, Proposal] = field(default_factory=dict)
     deleted: list[Member] = field(default_factory=list)
     placed: list[tuple[Pool, PlacementResult]] = field(default_factory=list)
+    without_room: set[str] = field(default_factory=set)
     reachable: Counter[str] = field(default_factory=Counter)
     installing: list[str] = field(default_factory=list)
     preparing: list[str] = field(default_factory=list)

@@ -178,12 +178,13 @@ def _surplus(context: PlanningContext, pool: Pool) -> int:
 
 
 def obstacle_to_going_first(
-    context: PlanningContext, member: Member, reason: Reason, *, has_room: bool
+    context: PlanningContext, member: Member, reason: Reason, *, without_room: Collection[str]
 ) -> Blocked | None:
     """Return why a VM waits for its own successor, although ``maxUnavailable`` would let it go before.
 
-    ``has_room``: no quota or other limit blocks the creations of the surge.
+    ``without_room``: the pools whose creations a quota or another limit blocks.
     """
+    has_room = context.pools[member.name].name not in without_room
     found = _borrowed_place(context, member, reason)
     return found or (_scarce_place(context, member, reason) if has_room else None)
 

@@ -19,10 +19,12 @@ from controller.core.placement.offerings import ONE_VM_TRIES
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
 from controller.core.scaling import claims, early_deletion
+from controller.core.scaling.new_budget import new_budget
 from controller.core.scaling.scaling import Trial
 from controller.core.stateful.names import bound_zone, slot_of
 from controller.spec.values import Action, WhenUnsatisfiable
 from providers.azure_errors import AllocationFailure, allocation_failure
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -98,12 +100,22 @@ def _refusal(
         # A slot returns to its place whichever other slots are empty.
         decisions = replace(decisions, awaited=None)
     trial = Trial(replace(_after_removal(context, member, gone), decisions=decisions), staying)
-    target = _target(context, pool, reason)
+    target = _affordable(context, _target(context, pool, reason), staying)
     # Missing VMs have the first claim on what the removal frees.
     for other in context.fleet.pools:
         version = target if other is pool else _target(context, other)
         trial.create(other, version, lacking[other.name])
     return next(iter(trial.create(pool, target, 1, home)), None)
+
+
+def _affordable(context: PlanningContext, pool: Pool, staying: Sequence[Member]) -> Pool:
+    """Return a pool without its fallback if the cost limits allow no Regular VM. A trial does not know these."""
+    if not (pool.spot and pool.spot.fallback_to_regular):
+        return pool
+    costs = new_budget(context, staying).costs
+    if costs and all(costs.refusal(pool, size.name, Priority.REGULAR) for size in pool.sizes):
+        return replace(pool, spot=replace(pool.spot, fallback_to_regular=False))
+    return pool
 
 
 def _broken_and_marked(context: PlanningContext) -> set[str]:

@@ -77,7 +77,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         try_going_first=partial(
             promised_places.obstacle_to_going_first,
             context,
-            has_room=not early_deletion.lacks_room(draft.blocked),
+            without_room=draft.without_room,
         ),
         try_round=partial(rounds.obstacle, context),
         try_successor=lambda name, leaving: successor.obstacle(

@@ -122,7 +122,7 @@ def _place_evenly(request: PlacementRequest, units: int, budget: QuotaBudget) ->
     present = _by_priority(request.layout)
     to_add = spot_mix.split_by_priority(request.pool, present, units)
     request = circuit_breaker.choose_trials(request, to_add, budget)
-    wanted = _with_fallback(request, to_add)
+    wanted = _with_fallback(request, to_add, budget)
     blocked: list[Blocked] = []
     cells = _allowed_cells(request, wanted, units)
     unused = _unused_vacancies(request, wanted, budget)
@@ -169,16 +169,35 @@ def _unused_vacancies(
     )
 
 
-def _with_fallback(request: PlacementRequest, wanted: dict[Priority, int]) -> dict[Priority, int]:
+def _with_fallback(
+    request: PlacementRequest, wanted: dict[Priority, int], budget: QuotaBudget
+) -> dict[Priority, int]:
     """Replace Spot VMs by Regular ones if the spec allows it and no domain that they may use has Spot capacity."""
-    usable = (
-        name for name in request.topology.eligible if request.domain_room.get(name, _UNLIMITED) > 0
+    if not _may_fall_back(request):
+        return wanted
+    has_spot = any(
+        _is_available(request, name, Priority.SPOT) for name in request.topology.eligible
     )
-    if _may_fall_back(request) and not any(
-        _is_available(request, name, Priority.SPOT) for name in usable
-    ):
-        return {Priority.REGULAR: sum(wanted.values()), Priority.SPOT: 0}
-    return wanted
+    if has_spot and not _only_regular_fits(request, budget):
+        return wanted
+    return {Priority.REGULAR: sum(wanted.values()), Priority.SPOT: 0}
+
+
+def _only_regular_fits(request: PlacementRequest, budget: QuotaBudget) -> bool:
+    """Whether the domains with room can take a Regular VM, and have refused Spot without another attempt under way."""
+    offers = request.offers
+    zones = [
+        request.zone_of(name)
+        for name in request.topology.eligible
+        if request.domain_room.get(name, _UNLIMITED) > 0
+    ]
+    refusals = (
+        offers.refusal(size, zone, Priority.SPOT) for zone in zones for size in offers.ranked
+    )
+    if any(found is None or found.reason is Prevented.PROBING for found in refusals):
+        return False
+    sizes = (offers.choose(zone, Priority.REGULAR, budget, request.sizes) for zone in zones)
+    return any(not isinstance(size, str | Blocked) for size in sizes)
 
 
 def _may_fall_back(request: PlacementRequest) -> bool:

@@ -141,6 +141,8 @@ def add_changes(context: PlanningContext, draft: PlanDraft, counted: Sequence[Me
         _delete_victims(Gate(draft, ledger_for_scale_in(context, counted)), changes)
     for change in changes:
         draft.blocked += change.blocked
+        if early_deletion.lacks_room(change.blocked):
+            draft.without_room.add(change.pool.name)
         draft.reachable += change.reachable
         if change.placed:
             draft.placed.append((change.pool, change.placed))

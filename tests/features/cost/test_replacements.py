@@ -12,7 +12,7 @@ from controller.core.cost.record import format_record, in_pool
 from controller.core.model import tag_values, tags
 from controller.core.model.prices import PricedVm
 from providers.base import Priority
-from providers.simulated.world.scenario import HealthFault, ZoneOutage
+from providers.simulated.world.scenario import CapacityLimit, HealthFault, ZoneOutage
 from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
@@ -140,3 +140,17 @@ def test_long_record() -> None:
     kinds = (in_pool(f"workers-{n}", PricedVm(SMALL, one)) for n in range(20) for one in Priority)
     text = format_record(Counter(kinds))
     assert tag_values.joined(tag_values.with_value({}, tags.COST, text), tags.COST) == text != ""
+
+
+@pytest.mark.parametrize("surge", [0, 1])
+def test_fallback_beyond_the_limit(surge: int) -> None:
+    """A Spot VM is kept if its zone has refused Spot and the cost limit forbids a Regular successor."""
+    spot = SPOT | {"fallbackToRegular": True}
+    web = PricedFleet(1, update=quick(maxSurge=surge, maxUnavailable=1, steps=[]), spot=spot)
+    web.scenario(capacity=(CapacityLimit(0, web.vms[vm(1)].zone, priority=Priority.SPOT),))
+    for replicas in (4, 3):
+        web.edit(replicas=replicas)
+        web.converge()
+    web.ask(vm(1))
+    web.run(15)
+    assert vm(1) in web.serving, web.transcript()

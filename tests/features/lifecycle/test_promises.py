@@ -30,6 +30,7 @@ pytestmark = pytest.mark.slow
 EVEN = {"1": 2, "2": 2, "3": 2}
 TWO_SIZES = ["Standard_D2s_v5", "Standard_D2as_v5"]
 TWO_AT_ONCE = quick(maxSurge=1, maxUnavailable=1, steps=[])
+WITH_FALLBACK = {"evictionPolicy": "Delete", "fallbackToRegular": True}
 TWO_ZONES, THREE_ZONES = {"zones": ["1", "2"]}, {"zones": ["1", "2", "3"]}
 
 
@@ -881,9 +882,52 @@ def test_vm_goes_first_for_its_quota() -> None:
 @pytest.mark.parametrize("update", [TWO_AT_ONCE, quick()], ids=["deleted first", "created first"])
 def test_successor_falls_back_to_regular(update: Any) -> None:
     """A successor is Regular if the only zone that keeps the spread has no Spot capacity, although others have some."""
-    web = Web(update=update, spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
+    web = Web(update=update, spot=WITH_FALLBACK)
     web.scenario(capacity=(CapacityLimit(0, "2", priority=Priority.SPOT),))
     web.edit(NEW)
     web.converge()
     priorities = {found.zone: found.priority for found in web.vms.values()}
     assert priorities == {"1": Priority.SPOT, "2": Priority.REGULAR, "3": Priority.SPOT}
+
+
+def test_quota_of_another_pool() -> None:
+    """A VM does not go first in a full zone because another pool lacks the quota of another family."""
+
+    def spec(image: str, a: int, b: int) -> dict[str, Any]:
+        first = pools(image, a=a)["pools"][0] | {"sizes": TWO_SIZES}
+        second = pools(b=b)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+        return pools() | {"pools": [first, second]}
+
+    web = Web(update=quick(maxSurge=1, maxUnavailable=2, steps=[]), **spec(OLD, 3, 3))
+    web.fill(web.vms[vm(3)].zone)
+    web.scenario(quotas={"standardESv5Family": 6})
+    web.edit(**spec(NEW, 3, 4))
+    web.one_pass()
+    web.edit(**spec(NEW, 5, 4))
+    web.run(20)
+    assert vm(3) in web.serving
+
+
+def test_no_regular_beside_spot_trial() -> None:
+    """A successor waits for the VM that tries Spot again in its zone."""
+    web = Web(replicas=6, update=quick(maxSurge=2, steps=[]), spot=WITH_FALLBACK)
+    web.scenario(capacity=(CapacityLimit(0, "2", priority=Priority.SPOT),))
+    web.edit(NEW)
+    web.until(lambda: any(request.zone == "2" for request in web.sent("create")))
+    web.skip(1)
+    web.region.world.run_due_events()
+    web.scenario(capacity=())
+    web.converge()
+    assert {found.priority for found in web.vms.values()} == {Priority.SPOT}
+
+
+def test_stall_without_regular_quota() -> None:
+    """Without Spot capacity in a zone and without Regular quota, a stall outlasts the next attempts."""
+    web = Web(update=TWO_AT_ONCE, spot=WITH_FALLBACK)
+    limit = CapacityLimit(0, "3", priority=Priority.SPOT)
+    web.scenario(capacity=(limit,), quotas={"standardDSv5Family": 0})
+    web.edit(NEW)
+    web.run(25)
+    web.until(lambda: web.stalled)
+    web.until(lambda: web.minute > 120 or not web.stalled)
+    assert web.stalled == "Promise"
