@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 
 _STOPPED = "not sent: the pass was stopped earlier"
 _NOT_RECORDED = "it waits until the scale set has recorded it"
+_AFTER_BATCH = "it waits until the batch deletion has ended"
 _STILL_TAGGED = "it waits until the tags of the VM have been changed"
 _REFUSALS = (Forbidden, Locked, Rejected)
 
@@ -60,8 +61,13 @@ async def update_in_place(
     """Send the next request of each change in place. The returned plan has disruption records that count the accepted ones."""
     counted: set[str] = set()
     for step in (one for one in work.plan.operations if one.action is Action.UPDATE):
+        needs_record = not isinstance(step.request, TagChange)
+        if needs_record and progress.deleting:
+            # The scale set cannot count it now, so each pass would send it again.
+            progress = progress.with_outcomes(not_sent(Verb.OPERATE, step.instance, _AFTER_BATCH))
+            continue
         progress = await _send(work, progress, step)
-        if progress.outcomes[-1].accepted and not isinstance(step.request, TagChange):
+        if needs_record and progress.outcomes[-1].accepted:
             counted.add(step.instance)
     if not counted:
         return work, progress

@@ -557,7 +557,7 @@ def test_silent_victim_becomes_no_substitute() -> None:
 
 
 def test_update_takes_no_voters_turn() -> None:
-    """New user data arrives while a scale-in drains a voter: that drain is not undone, and both end."""
+    """New user data arrives while a scale-in drains a voter: that drain is not undone, and each other voter gets the data once."""
     web = RunningFleet(
         replicas=5,
         template=template(userData={"inline": "a"}),
@@ -565,6 +565,7 @@ def test_update_takes_no_voters_turn() -> None:
         update=quick(bake=0),
         drain={"timeoutMinutes": 5},
     )
+    web.pass_seconds = 20  # Some passes meet the batch deletion.
     web.edit(replicas=3)
     web.until(lambda: web.sent("drain"))
 
