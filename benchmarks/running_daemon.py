@@ -110,11 +110,19 @@ class RunningDaemon:
 
     def get(self, path: str) -> Any:
         """Return a document of the API; None if the daemon does not respond."""
+        text = self._read(path, seconds=20)
+        return json.loads(text) if text else None
+
+    def _read(self, path: str, *, seconds: float) -> str:
+        """Return the body of an answer; empty for an error or none."""
         try:
-            with urllib.request.urlopen(self.url + path, timeout=20) as answer:  # noqa: S310 -- loopback
-                return json.load(answer)
+            with urllib.request.urlopen(self.url + path, timeout=seconds) as answer:  # noqa: S310 -- loopback
+                return answer.read().decode()
+        except urllib.error.HTTPError as error:
+            error.close()
+            return ""
         except (urllib.error.URLError, ConnectionError, TimeoutError):
-            return None
+            return ""
 
     def is_ready(self) -> bool:
         """Return whether each fleet has had a pass."""
@@ -122,11 +130,7 @@ class RunningDaemon:
 
     def readiness(self) -> str:
         """Return the checks of ``/readyz``; empty if the daemon is not ready."""
-        try:
-            with urllib.request.urlopen(f"{self.url}/readyz?verbose", timeout=60) as answer:  # noqa: S310 -- loopback
-                return answer.read().decode()
-        except (urllib.error.URLError, ConnectionError, TimeoutError):
-            return ""
+        return self._read("/readyz?verbose", seconds=60)
 
     def has_converged(self) -> bool:
         """Return whether all fleets are ready and their last passes had nothing to do."""
