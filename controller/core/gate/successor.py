@@ -100,7 +100,8 @@ def _refusal(
         # A slot returns to its place whichever other slots are empty.
         decisions = replace(decisions, awaited=None)
     trial = Trial(replace(_after_removal(context, member, gone), decisions=decisions), staying)
-    target = _affordable(context, _target(context, pool, reason), staying)
+    units = max(0, lacking[pool.name]) + 1
+    target = _affordable(context, _target(context, pool, reason), staying, units)
     # Missing VMs have the first claim on what the removal frees.
     for other in context.fleet.pools:
         version = target if other is pool else _target(context, other)
@@ -108,13 +109,22 @@ def _refusal(
     return next(iter(trial.create(pool, target, 1, home)), None)
 
 
-def _affordable(context: PlanningContext, pool: Pool, staying: Sequence[Member]) -> Pool:
-    """Return a pool without its fallback if the cost limits allow no Regular VM. A trial does not know these."""
+def _affordable(
+    context: PlanningContext, pool: Pool, staying: Sequence[Member], units: int
+) -> Pool:
+    """Return a pool without its fallback if the cost limits do not allow that many Regular VMs. A trial does not know these."""
     if not (pool.spot and pool.spot.fallback_to_regular):
         return pool
     costs = new_budget(context, staying).costs
-    if costs and all(costs.refusal(pool, size.name, Priority.REGULAR) for size in pool.sizes):
-        return replace(pool, spot=replace(pool.spot, fallback_to_regular=False))
+    if costs is None:
+        return pool
+    for _ in range(units):
+        sizes = [
+            size for size in pool.sizes if not costs.refusal(pool, size.name, Priority.REGULAR)
+        ]
+        if not sizes:
+            return replace(pool, spot=replace(pool.spot, fallback_to_regular=False))
+        costs = costs.after(pool, sizes[0].name, Priority.REGULAR)
     return pool
 
 

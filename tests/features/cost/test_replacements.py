@@ -154,3 +154,18 @@ def test_fallback_beyond_the_limit(surge: int) -> None:
     web.ask(vm(1))
     web.run(15)
     assert vm(1) in web.serving, web.transcript()
+
+
+def test_limit_allows_one_fallback() -> None:
+    """Two marked Spot VMs do not both go first if the cost limit allows only one Regular successor."""
+    spot = SPOT | {"fallbackToRegular": True}
+    web = PricedFleet(1.5, replicas=6, update=quick(maxSurge=2, steps=[]), spot=spot)
+    zone = web.vms[vm(1)].zone
+    web.scenario(capacity=(CapacityLimit(0, zone, priority=Priority.SPOT),))
+    web.ask(*(name for name, found in web.vms.items() if found.zone == zone))
+    web.until(lambda: len(web.sent("create")) >= 6)
+    web.run(3)
+    web.limit(2.25)
+    web.edit(update=quick(maxSurge=0, maxUnavailable=2, steps=[]))
+    web.run(40)
+    assert (len(web.serving), web.zones[zone]) == (6, 2), web.transcript()
