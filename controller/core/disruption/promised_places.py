@@ -224,11 +224,18 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     is_in_doubt = context.health[member.name] is not Answer.YES
     if _surplus(context, pool) or (is_in_doubt and budget_of(context.fleet, pool).missing):
         return None
-    others = (vm for vm in context.by_phase.active if vm.name in successors)
+    others = context.members_of(
+        pool, (vm for vm in context.by_phase.active if vm.name in successors)
+    )
+    # A VM whose successor is misplaced keeps its own place, so that successor is the one that is left over.
+    kept = [vm for vm in others if vm.name in _weakened_by_successors(context)]
+    misplaced = [successors[vm.name] for vm in kept]
+    left_over = [*misplaced, *(vm for vm in others if vm not in kept)]
+    counts = _lasting(context) + _count(context, kept) - _count(context, misplaced)
     origin = context.topology.domain_of(member)
     broken = (
-        _promises(context).broken_by_move(_lasting(context), pool.name, origin, domain)
-        for domain in context.domains(context.members_of(pool, others))
+        _promises(context).broken_by_move(counts, pool.name, origin, domain)
+        for domain in context.domains(left_over)
     )
     promise = next(filter(None, broken), None)
     words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"

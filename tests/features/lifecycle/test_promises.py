@@ -10,8 +10,9 @@ import pytest
 from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
+from controller.core.model.serials import serial_of
 from controller.spec.values import Action
-from providers.base import Health, Priority
+from providers.base import Health, Priority, TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -931,3 +932,18 @@ def test_stall_without_regular_quota() -> None:
     web.until(lambda: web.stalled)
     web.until(lambda: web.minute > 120 or not web.stalled)
     assert web.stalled == "Promise"
+
+
+def test_misplaced_successor_replaces_no_other() -> None:
+    """A successor whose zone is wrong for its own VM does not take the place of another VM of that VM's zone."""
+    web = Web(replicas=7, update=quick(maxSurge=2))
+    (fullest, _), (full, _), _ = web.zones.most_common()
+    successor = max(name for name, found in web.vms.items() if found.zone == fullest)
+    other, own = sorted(name for name, found in web.vms.items() if found.zone == full)
+    web.by_hand(successor, TagChange({tags.REPLACES: own}))
+    marks = " ".join(f"{serial_of(name)}a" for name in (other, own))
+    web.write_tags(web.tags | {tags.LEAVING: marks})
+    web.fill(full)
+    web.edit(replicas=6)
+    web.run(20)
+    assert Counter(web.vms[name].zone for name in web.serving) == EVEN
