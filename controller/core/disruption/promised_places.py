@@ -105,7 +105,12 @@ def obstacle_to_deletion(
     In a pool with surplus VMs the floor does not wait for that VM, and no other is created if it fails.
     """
     found, pool = obstacle(context, member, reason), context.pools[member.name]
-    if found or not (_surplus(context, pool) and is_bound(context, member, reason)):
+    # A misplaced successor counts for the floor as a surplus VM does.
+    has_surplus = _surplus(context, pool) or (
+        member.name in _successors(context)
+        and any(context.pools[name] is pool for name in _weakened_by_successors(context))
+    )
+    if found or not (has_surplus and is_bound(context, member, reason)):
         return found
     if successor := _successors(context).get(member.name):
         return _waits_for_successor(context, member, successor)

@@ -947,3 +947,26 @@ def test_misplaced_successor_replaces_no_other() -> None:
     web.edit(replicas=6)
     web.run(20)
     assert Counter(web.vms[name].zone for name in web.serving) == EVEN
+
+
+def test_misplaced_and_unhealthy_successor() -> None:
+    """A VM whose successor is unhealthy is not deleted because the misplaced successor of another serves."""
+    web = Web(replicas=8, update=quick(maxSurge=2, maxUnavailable=0))
+    *old, sick, misplaced = sorted(web.vms)
+    first, second = (name for name in old if web.vms[name].zone == web.vms[sick].zone)
+    third = next(name for name in old if web.vms[name].zone == web.vms[misplaced].zone)
+    web.by_hand(sick, TagChange({tags.REPLACES: second}))
+    web.by_hand(misplaced, TagChange({tags.REPLACES: first}))
+    leaving = sorted((first, second, third))
+    web.write_tags(web.tags | {tags.LEAVING: " ".join(f"{serial_of(name)}a" for name in leaving)})
+    web.ask(*leaving)
+    web.region.make_unhealthy(sick)
+    web.fill("1", "2", "3")
+    web.edit(replicas=6)
+    web.run(40)
+    serving = Counter(web.vms[name].zone for name in web.serving)
+    assert serving >= Counter(EVEN), (serving, web.names("delete"))
+    web.fill()
+    web.ask(*web.vms.keys() & {sick})
+    web.converge(180)
+    assert web.zones == EVEN
