@@ -202,9 +202,12 @@ def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> B
     if not unavailable_offerings.is_scarce(context.memory, context.observed, place):
         return None
     has_surge = not fleet.identity and budget_of(fleet, pool).surge > 0
-    has_host = successor not in context.by_phase.creating if successor else _surplus(context, pool)
+    # A successor that is being created may still be refused. Without one, a surplus VM stands in.
+    has_stand_in = (
+        successor not in context.by_phase.creating if successor else _surplus(context, pool)
+    )
     is_healthy = context.health[member.name] is Answer.YES
-    if has_host or not (has_surge and is_healthy and is_bound(context, member, reason)):
+    if has_stand_in or not (has_surge and is_healthy and is_bound(context, member, reason)):
         return None
     broken = [
         _promises(context).broken_by_move(_lasting(context), pool.name, origin, target)

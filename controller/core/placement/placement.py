@@ -197,6 +197,7 @@ def _only_regular_fits(request: PlacementRequest, budget: QuotaBudget) -> bool:
     if any(found is None or found.reason is Prevented.PROBING for found in refusals):
         return False
     sizes = (offers.choose(zone, Priority.REGULAR, budget, request.sizes) for zone in zones)
+    # In place of a size, ``choose`` returns the quota or the cost limit that forbids it.
     return any(not isinstance(size, str | Blocked) for size in sizes)
 
 
