@@ -7,6 +7,7 @@ controller (family quota 94.5 % of all failed creations, zonal allocation 2.7 %,
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -63,6 +64,12 @@ def vm_was_started(code: str) -> bool:
 def is_extension_failure(code: str) -> bool:
     """Whether a VM shows this Azure code because one of its extensions has failed."""
     return code.startswith("VMExtension")
+
+
+def blamed_extension(message: str) -> str | None:
+    """Return the name of the extension that Azure gives as the cause of a VM's failure. Not every message has one."""
+    found = re.search(r"when processing extension '([^']+)'", message)
+    return found[1] if found else None
 
 
 def explained_error(code: str, message: str = "") -> AzureError | None:

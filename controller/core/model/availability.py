@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from providers.azure_errors import (
     AllocationFailure,
     allocation_failure,
+    blamed_extension,
     is_extension_failure,
     vm_was_started,
 )
@@ -197,9 +198,12 @@ def is_provisioned(instance: Instance) -> bool:
     """Whether the last operation on a VM has succeeded, or has failed only for extensions that the spec does not have."""
     if instance.provisioning_state not in _FAILED:
         return instance.provisioning_state is _SUCCEEDED
-    is_for_extension = instance.failure is not None and is_extension_failure(instance.failure.code)
-    has_foreign = any(extension.is_foreign for extension in instance.extensions or ())
-    return is_for_extension and has_foreign and not has_failed_extension(instance)
+    failure = instance.failure
+    if failure is None or not is_extension_failure(failure.code) or has_failed_extension(instance):
+        return False
+    foreign = {found.name.lower() for found in instance.extensions or () if found.is_foreign}
+    blamed = blamed_extension(failure.message)
+    return blamed.lower() in foreign if blamed else bool(foreign)
 
 
 def has_failed_extension(instance: Instance) -> bool:

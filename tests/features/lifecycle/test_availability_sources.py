@@ -213,6 +213,24 @@ def test_foreign_extension_changes_nothing(fails_the_vm: bool) -> None:
     assert web.images == {NEW: 3}
 
 
+@pytest.mark.parametrize(("blamed", "ready"), [("mde.linux", 3), ("HealthExtension", 2)])
+def test_foreign_extension_hides_no_failure(blamed: str, ready: int) -> None:
+    """A failed VM with a failed extension of others serves if Azure blames that one, and not if it blames one of the spec."""
+    message = f"VM has reported a failure when processing extension '{blamed}'."
+
+    def failed(instance: Instance) -> Instance:
+        return replace(
+            instance,
+            extensions=(*instance.extensions, Extension("MDE.Linux", ProvisioningState.FAILED)),
+            provisioning_state=ProvisioningState.FAILED,
+            failure=Failure("VMExtensionProvisioningError", message),
+        )
+
+    web, reports = old_fleet()
+    reports.always = lambda instance: failed(instance) if instance.name == vm(1) else instance
+    assert web.one_pass().status.ready == ready
+
+
 def test_foreign_health_report_is_ignored() -> None:
     """Without health in the spec, the report of another health extension leads to no repair."""
     web, reports = old_fleet(template=template(health=None), repair={})
