@@ -30,11 +30,14 @@ SILENCE = OutcomeUnknown("NoAnswer", "The request was not answered.")
 
 @dataclass(eq=False)
 class _Failing(Middleware):
-    """Fails one kind of request. ``fails_later``: a deletion is accepted, and then its VM shows the error."""
+    """Fails one kind of request, or accepts and ignores it if there is no ``error``.
+
+    ``fails_later``: a deletion is accepted, and then its VM shows the error.
+    """
 
     clock: Clock
     kind: str = ""
-    error: ProviderError = DENIED
+    error: ProviderError | None = DENIED
     fails_later: bool = False
     loses_next_answer: bool = False
     _failures: dict[str, Failure] = field(default_factory=dict)
@@ -45,6 +48,8 @@ class _Failing(Middleware):
             await call_next()
             raise SILENCE
         if self.kind in {change.call, *dict(kinds_of(change)).values()}:
+            if self.error is None:
+                return cast("T", None)
             if not self.fails_later:
                 raise self.error
             failure = Failure(self.error.code, self.error.message, self.clock.now)
@@ -66,7 +71,7 @@ class _Failing(Middleware):
 class WatchedFleet(RunningFleet):
     """Fails requests of this ``kind`` once it has converged. ``azure`` can change that."""
 
-    def __init__(self, kind: str, error: ProviderError, **spec: Any) -> None:
+    def __init__(self, kind: str, error: ProviderError | None, **spec: Any) -> None:
         self._history: FleetHistory | None = None
         super().__init__(connect=self._connect, drain={"timeoutMinutes": 2}, **spec)
         self.azure.kind, self.azure.error = kind, error

@@ -174,7 +174,7 @@ class Prevented(StrEnum):
     TOMBSTONE_HOLD = "TombstoneHold"
     """The fleet is to be deleted, and the hold time is not over."""
     STUCK = "Stuck"
-    """A deletion failed after Azure had accepted it, or has made no progress for 30 minutes; other changes no longer wait for it."""
+    """An accepted request has no effect. Other changes do not wait for a deletion that failed or has taken 30 minutes."""
     PROBING = "Probing"
     """A single VM tries a size that was refused earlier."""
     POWER_UNKNOWN = "PowerUnknown"

@@ -1,4 +1,4 @@
-"""Finds a change that Azure fails at every attempt, such as a creation that a policy denies.
+"""Finds a change that Azure fails at every attempt, such as a creation that a policy denies, or accepts to no effect.
 
 A single plan cannot show that: it has the step again, as if the fleet were making progress.
 """
@@ -26,18 +26,22 @@ SCALE_SET = "the scale set"
 _PAUSES = frozenset({Prevented.REFUSED, Prevented.DRAIN_STUCK, Prevented.STUCK})
 """What a VM waits for between two attempts."""
 
+_NO_EFFECT = "Azure accepts the request ({}), but does not carry it out, or another tool undoes it"
+
 
 @dataclass(frozen=True, slots=True)
 class RequestResults:
     """What became of the requests of one pass, by their subjects: the name of a VM, ``NEW_VMS`` or ``SCALE_SET``.
 
     ``failed`` has the reason and the words of each error. The subjects in ``undecided`` are between two attempts; it is None
-    if the pass has not got far enough to tell.
+    if the pass has not got far enough to tell. ``accepted`` has the words of each accepted request that the fleet needs, and
+    ``changes_of_vms`` those of all that change a VM.
     """
 
     failed: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     undecided: frozenset[str] | None = None
-    has_changed_vms: bool = False
+    accepted: tuple[str, ...] = ()
+    changes_of_vms: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,13 +77,23 @@ def between_attempts(plan: Plan) -> frozenset[str]:
 def failing_after(
     before: tuple[FailingRequest, ...], results: RequestResults, now: datetime
 ) -> tuple[FailingRequest, ...]:
-    """Return the requests that keep failing after a pass, the oldest first."""
+    """Return the requests that keep failing after a pass, the oldest first.
+
+    An accepted request is its own subject. It is listed until a pass does not have to send it again.
+    """
+    in_doubt = {
+        words: (Prevented.STUCK.value, _NO_EFFECT.format(words)) for words in results.accepted
+    }
+    attempts = {**results.failed, **in_doubt}
+    has_changed_vms = results.changes_of_vms.difference(request.subject for request in before)
     failing = {
         request.subject: request
-        for request in (() if results.has_changed_vms else before)
-        if results.undecided is None or request.subject in {*results.undecided, *results.failed}
+        for request in (() if has_changed_vms else before)
+        if results.undecided is None
+        or request.subject in results.undecided
+        or request.subject in attempts
     }
-    for subject, (reason, error) in results.failed.items():
+    for subject, (reason, error) in attempts.items():
         request = failing.get(subject) or FailingRequest(subject, reason, error, now, now)
         failing[subject] = replace(request, error=error, last=now)
     return tuple(failing.values())

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
 
 _CHANGES_OF_VMS = frozenset({Verb.CREATE, Verb.DELETE, Verb.TAG, Verb.OPERATE, Verb.MIGRATE})
+_FOR_VMS = _CHANGES_OF_VMS | {Verb.TRAFFIC}
 _FOR_NEW_VMS = frozenset({Verb.CREATE, Verb.PREPARE})
 
 
@@ -34,24 +35,31 @@ def request_results(report: PassReport) -> RequestResults | None:
     if not report.status.mismatches:
         return None
     failed: dict[str, tuple[str, str]] = {}
-    accepted: set[Verb] = set()
+    accepted: list[Outcome] = []
     failed_later = _failed_after_acceptance(report, plan)
     for outcome in report.outcomes:
         name = outcome.instance or SCALE_SET
         if outcome.error is not None and _holds_up_fleet(outcome, plan):
             subject = NEW_VMS if outcome.verb in _FOR_NEW_VMS else name
-            words = f"{outcome.verb} {name}: {outcome.sentence}"
-            failed[subject] = (reason_of(outcome.error).value, words)
+            failed[subject] = (reason_of(outcome.error).value, _words(outcome))
         elif outcome.accepted and outcome.verb is Verb.DELETE and name in failed_later:
             subject, reason, words = failed_later[name]
             failed[subject] = (reason, f"{name}: {words}")
         elif outcome.accepted:
-            accepted.add(outcome.verb)
+            accepted.append(outcome)
     # After a failed creation, the next one is only another attempt.
     attempts = {Verb.CREATE} if memory.unavailable or memory.half_open else set()
     is_cut_short = any(isinstance(sent.error, PASS_ENDING_ERRORS) for sent in report.outcomes)
     undecided = None if is_cut_short else between_attempts(plan)
-    return RequestResults(failed, undecided, bool((accepted - attempts) & _CHANGES_OF_VMS))
+    needed = (sent for sent in accepted if sent.verb in _FOR_VMS) if is_moving(plan) else ()
+    changes = (sent for sent in accepted if sent.verb in _CHANGES_OF_VMS - attempts)
+    return RequestResults(
+        failed, undecided, tuple(map(_words, needed)), frozenset(map(_words, changes))
+    )
+
+
+def _words(outcome: Outcome) -> str:
+    return f"{outcome.verb} {outcome.instance or SCALE_SET}: {outcome.sentence}"
 
 
 def _holds_up_fleet(outcome: Outcome, plan: Plan) -> bool:

@@ -80,6 +80,33 @@ def test_lasting_failure_stalls_the_fleet(
     assert _reasons(web.watch(1)) == {None}
 
 
+@pytest.mark.parametrize(
+    ("change", "kind"),
+    [
+        (_scale_out, "create"),
+        (_scale_out, "install"),
+        (_scale_in, "delete"),
+        (_scale_in, "drain"),
+        (_restart, "restore"),
+        (_adopt, "tag"),
+    ],
+)
+def test_request_without_effect_stalls(change: Callable[[RunningFleet], None], kind: str) -> None:
+    """A request that Azure accepts and ignores stalls the fleet after ten minutes, until it is carried out."""
+    web = WatchedFleet(kind, None)
+    change(web)
+    assert _reasons(web.watch(9)) == {None}
+    web.watch(12)
+
+    stalls = web.watch(5)
+    assert _reasons(stalls) == {"Stuck"}
+    assert "does not carry it out" in stalls[-1].message
+
+    web.azure.kind = ""
+    assert _reasons(web.watch(15)[1:]) == {None}
+    assert web.last.matches_spec
+
+
 def test_short_failures_do_not_add_up() -> None:
     """An accepted request ends the count, so that a later failure of its kind gets its own ten minutes."""
     web = WatchedFleet("", SERVER_ERROR, update=quick(bake=30))
