@@ -21,7 +21,9 @@ from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
+from controller.core.rollout.advance import advance
 from controller.core.rollout.failures import progress_deadline
+from controller.core.rollout.members import was_created
 from controller.core.rollout.rollout_notes import WAITING
 from controller.core.status.spec_match import REFUSED, is_moving, will_change
 from controller.spec.values import Action
@@ -251,11 +253,18 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
     for member in context.by_phase.failed:
         failure, created = member.instance.failure, member.instance.created_at
         is_old = created is not None and created < long_ago
-        if failure and is_old and member.name in plan.victims and _is_missed(context, plan, member):
+        is_current = member.name in plan.victims and not _precedes_edit(context, member)
+        if failure and is_old and is_current and _is_missed(context, plan, member):
             return f"the creation of {member.name} has failed: {failure.code}"
     repeated = [refusal for refusal in context.memory.half_open if refusal.failures > 1]
     is_retry = plan.creates and _repeats(plan, repeated)
     return f"Azure keeps refusing it: {repeated[0].code}" if is_retry else ""
+
+
+def _precedes_edit(context: PlanningContext, failed: Member) -> bool:
+    """Whether the template or the sizes of a pool have changed since a creation. That may be the remedy for its failure."""
+    progress = advance(context).get(context.pools[failed.name].name)
+    return progress is not None and not was_created(failed, progress)
 
 
 def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:

@@ -190,6 +190,19 @@ def test_single_passes_see_refused_move() -> None:
     assert found[1:] == ["Promise"] * 8
 
 
+def test_single_passes_try_an_edit() -> None:
+    """A creation that failed before an edit of the template does not stall the single pass that tries the new one."""
+    web = RunningFleet(update=quick(0))
+    refused = CreationFault(CreationOutcome.ALLOCATION_FAILED, 1, at=web.region.clock.elapsed)
+    web.scenario(creations=(refused,))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.skip(45)
+    web.edit(NEW)
+    web.new_process()
+    _converge_without_stall(web)
+
+
 def _after_shutdown() -> RunningFleet:
     """Return four voters that were all off, of which the spec wants three. One VM of each zone has been started again."""
     web = RunningFleet({"votes": lambda _: HookResult.DONE}, quorum={"admit": "votes"})
