@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -67,7 +67,7 @@ class Situation:
     world: World
     fleet: Fleet
     now: Moment
-    remains: frozenset[str] = frozenset()
+    remains: Mapping[str, InstanceRecord] = field(default_factory=dict)
 
     def members_of(self, pool: Pool) -> dict[str, InstanceRecord]:
         """Return the VMs of a pool."""
@@ -137,10 +137,7 @@ class Situation:
     @property
     def has_remains_of_removed_pool(self) -> bool:
         """Whether one of the remains is in no pool of the spec, so that its deletion needs an approval."""
-        remains = (
-            vm for vm in self.world.checker.members(self.fleet.ref) if vm.name in self.remains
-        )
-        return any(pool_of(self.fleet, vm) is None for vm in remains)
+        return any(pool_of(self.fleet, vm) is None for vm in self.remains.values())
 
     @property
     def asleep(self) -> list[Pool]:
@@ -196,15 +193,17 @@ class Situation:
 def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
     """Return a fleet without its remains: failed creations and evicted VMs that a lock or a hold keeps. Others take their places."""
     held = now.held | protected_by(fleet, world.region.clock.now)
-    remains = frozenset(
-        name
+    remains = {
+        name: vm
         for name, vm in now.members.items()
         if world.lasting.locked or name in held
         if vm.life.phase is Phase.CREATE_FAILED
         or (vm.life.phase in _WITHOUT_HOST and vm.eviction_policy == "Deallocate")
-    )
+    }
     others = {name: vm for name, vm in now.vms.items() if name not in remains}
-    return Situation(world, fleet, replace(now, vms=others, drained=now.drained - remains), remains)
+    return Situation(
+        world, fleet, replace(now, vms=others, drained=now.drained.difference(remains)), remains
+    )
 
 
 def differences(it: Situation) -> Iterator[tuple[str, str]]:
@@ -223,7 +222,7 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield from (("I35", words) for words in _unfinished_rollout(it, pool))
         yield from (("I45", words) for words in wrong_count(it.world, fleet, pool, now))
         yield from (("I20", words) for words in _unfinished_warm_pool(it, pool))
-    if fleet.operations and _has_unfinished_operation(now, it.remains):
+    if fleet.operations and _has_unfinished_operation(it):
         yield "I20", "the operations are not complete"
     if fleet.migration and now.old_vms:
         yield "I20", f"the old VMs {sorted(now.old_vms)} are on"
@@ -232,13 +231,14 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield "I20", f"the cost limit allows more than {sorted(now.vms)}"
 
 
-def _has_unfinished_operation(now: Moment, remains: frozenset[str]) -> bool:
+def _has_unfinished_operation(it: Situation) -> bool:
     """A fleet does not wait for warm and quarantined VMs, or for its remains: docs/concepts/disruptions.md, "Operations"."""
+    now, vms = it.now, {**it.now.vms, **it.remains}
     for reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).values():
-        needing = {name for name in (*now.vms, *remains) if reach.is_needed(serial_of(name) or -1)}
+        needing = {name for name in vms if reach.is_needed(serial_of(name) or -1)}
         if 0 in reach.passed:
-            needing |= {name for name, vm in now.vms.items() if tags.NEEDS in vm.tags}
-        if not (reach.is_complete or (needing and needing <= now.roles.keys() | remains)):
+            needing |= {name for name, vm in vms.items() if tags.NEEDS in vm.tags}
+        if not (reach.is_complete or (needing and needing <= {*now.roles, *it.remains})):
             return True
     return False
 
@@ -582,7 +582,7 @@ def is_reported_as_done(it: Situation, reports: Iterable[PassReport]) -> bool:
         is_stalled = condition(report, "Stalled").status is ConditionStatus.TRUE
         is_ready = ready.status is ConditionStatus.TRUE or ready.reason in _NEVER_CHANGED
         is_ready &= not is_stalled
-        is_ready &= it.remains | it.now.broken_warm.keys() <= {
+        is_ready &= it.remains.keys() | it.now.broken_warm.keys() <= {
             blocked.instance for blocked in report.plan.blocked
         }
         has_work = _work_on_others(report.plan, _left_to_azure(it, report.plan))
