@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 class Change:
     """One change, from its request to its arrival in the region.
 
-    ``wanted`` are the VMs of each pool. ``active``, ``running`` and ``true_counts`` are those of the time when the process decided to send it. A request may
-    arrive minutes later, when other VMs run and the process has started another pass.
+    ``wanted`` are the VMs of each pool. ``active``, ``running``, ``true_counts`` and the ``pools`` of the VMs are those of the time when the
+    process decided to send it. A request may arrive minutes later, when other VMs run and the process has started another pass.
     """
 
     verb: str
@@ -26,6 +26,7 @@ class Change:
     request: object = None
     intent: Intent | None = None
     wanted: dict[str, int] = field(default_factory=dict)
+    pools: dict[str, str] = field(default_factory=dict)
     fenced_at: float = 0.0
     active: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()

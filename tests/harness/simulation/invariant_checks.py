@@ -174,6 +174,7 @@ class InvariantChecker(GroundTruth):
         if change.verb == "operate":
             extensions.only_on_new_vms(self, process, change)
         if change.deletes:
+            change.pools = dict(self.pools)
             if change.intent and change.intent.fleet:
                 change.wanted = self.wanted(process, change.intent.fleet)
                 self.deletions_sent[change.ref.id] = (self.world.now, change.wanted)

@@ -125,14 +125,19 @@ def scale_in_keeps_replicas(
     left = {vm.name for vm in truth.active_members(change.ref)}
     replaced = truth.replaced_by_plan.items()
     left |= {name for name, (plan, at) in replaced if plan == intent.plan or at > change.fenced_at}
-    for pool in sorted({truth.pools.get(name.lower(), "") for name in deleted}):
-        active = sum(truth.pools.get(name.lower(), "") == pool for name in left)
+    for pool in sorted({_pool_when_sent(truth, change, name) for name in deleted}):
+        active = sum(_pool_when_sent(truth, change, name) == pool for name in left)
         others = _deleted_by_others(truth, process, change, pool, left)
         if active + others < wanted.get(pool, 0):
             truth.world.report(
                 "I10",
                 f"{deleted} are deleted from {change.ref.name}: {active} left of {wanted.get(pool, 0)} {pool}",
             )
+
+
+def _pool_when_sent(truth: GroundTruth, change: Change, name: str) -> str:
+    """A later spec may move a VM to another pool, but cannot withdraw a deletion that is on its way."""
+    return change.pools.get(name.lower(), truth.pools.get(name.lower(), ""))
 
 
 def _deleted_by_others(
@@ -143,7 +148,7 @@ def _deleted_by_others(
     is_known = 0 <= change.fenced_at - view.counted_at <= OBSERVATION_SECONDS
     counted = view.counted if is_known else change.active
     left = counted - there - set(change.names)
-    of_pool = {name.lower() for name in left if truth.pools.get(name.lower(), "") == pool}
+    of_pool = {name.lower() for name in left if _pool_when_sent(truth, change, name) == pool}
     # No process knows the deletions of a killed one (decision 0029), nor those of a process that it does not know.
     is_unknown = truth.world.options.coordination is Coordination.NONE and _is_late(truth, change)
     # The next process chooses the same VMs as a killed one, but not from a fleet that has got another VM.
