@@ -261,15 +261,12 @@ def _call(
 
 
 def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools:
-    """Compare the backend pools of a VM with what they should do: those of its template, and others that it is found in."""
-    known, pool = context.observed.backend_pools, context.pools.get(member.name)
-    template = member.template or (pool.template if pool else None)
-    ids = [one.lower() for one in backend_pools_in(template)] if template else []
-    ids += [key for key, found in known.items() if member.name in found.enabled and key not in ids]
+    """Compare the backend pools of a VM with what they should do."""
+    known = context.observed.backend_pools
     to_change: list[str] = []
     unread = refused = ""
     has_any = False
-    for key in ids:
+    for key in _possible_pools(context, member):
         found, name = known.get(key), f"backend pool {key.rpartition('/')[2]}"
         failure = failure_of(context.memory, key, Action.DRAIN)
         if found is None or (found.error and not found.is_lasting):
@@ -283,3 +280,15 @@ def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools
                 to_change.append(key)
         has_any |= found is None or bool(found.error) or member.name in found.enabled
     return _Pools(tuple(to_change), unread, refused, has_any)
+
+
+def _possible_pools(context: PlanningContext, member: Member) -> list[str]:
+    """Return the backend pools of a VM's template, and others that it is found in. Without a template, it may be in any."""
+    known, pool = context.observed.backend_pools, context.pools.get(member.name)
+    template = member.template or (pool.template if pool else None)
+    if template is None:
+        return list(known)
+    own = [key.lower() for key in backend_pools_in(template)]
+    return own + [
+        key for key, found in known.items() if member.name in found.enabled and key not in own
+    ]

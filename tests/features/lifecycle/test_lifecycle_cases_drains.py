@@ -520,6 +520,45 @@ def test_lost_drain_outlasts_a_cancelled_deletion() -> None:
     assert vm(3) in web.serving
 
 
+def _with_removed_pool() -> RunningFleet:
+    """Return a fleet whose approved edit removes the pool of its third VM, in a process that does not know that pool's template."""
+    spec = pools(a=2, b=1)
+    spec["pools"][1]["template"] = template(NEW)
+    web = RunningFleet(**spec, drain={"timeoutMinutes": 10})
+    web.edit(**pools(a=2))
+    web.new_process()
+    web.one_pass()
+    web.approve()
+    return web
+
+
+def _run_with_unreadable_pool(web: RunningFleet) -> None:
+    web.provider = pool = _FailingPool(web.provider)
+    for _ in range(5):
+        pool.on_reading = Transient("ServerError", "")
+        web.skip(1)
+        web.one_pass()
+
+
+def test_removed_pool_awaits_its_balancer() -> None:
+    """A VM of a removed pool is not deleted without its drain while the backend pool cannot be read."""
+    web = _with_removed_pool()
+    _run_with_unreadable_pool(web)
+    web.converge()
+    assert web.kinds(vm(3)) == ["drain", "delete"]
+
+
+def test_removed_pool_gets_its_traffic_back() -> None:
+    """A VM of a removed pool serves again if the approval is withdrawn while the backend pool cannot be read."""
+    web = _with_removed_pool()
+    web.until(lambda: web.sent("drain"))
+    del web.metadata["annotations"]
+    web.edit(**pools(a=1))
+    _run_with_unreadable_pool(web)
+    web.run(5)
+    assert vm(3) in web.serving
+
+
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
