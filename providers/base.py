@@ -195,7 +195,7 @@ class Failure:
 class Extension:
     """A VM extension. ``state`` is None if the extension exists but its state is not reported.
 
-    The controller sets ``is_foreign`` on a failed extension that the spec does not have.
+    The controller sets ``is_foreign`` on an extension that the spec does not have, if it or its VM has failed.
     """
 
     name: str

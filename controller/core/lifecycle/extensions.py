@@ -114,8 +114,8 @@ def built_from(pool: Pool, member: Member) -> Template | None:
 def as_owned_by(fleet: Fleet, observed: Observed) -> Observed:
     """Return the observation as far as the spec owns it, so that the extensions of others change no phase.
 
-    A failed extension that the template of the VM's pool does not have is marked as foreign. Without a health extension in that
-    template, the report of another one is left out.
+    A failed extension that the template of the VM's pool does not have is marked as foreign; on a failed VM, any such extension.
+    Without a health extension in that template, the report of another one is left out.
     """
     changed = {
         member.name: owned
@@ -133,8 +133,12 @@ def _as_owned(fleet: Fleet, member: Member) -> Member:
     # A VM whose tag names no pool of the spec may come to belong to any.
     pools = [pool for pool in fleet.pools if pool.name == member.pool] or fleet.pools
     own = {name.lower() for pool in pools for name, _ in extensions_in(pool.template)}
+    has_failed = member.instance.provisioning_state in _FAILED
     shown = tuple(
-        replace(found, is_foreign=found.state in _FAILED and found.name.lower() not in own)
+        replace(
+            found,
+            is_foreign=found.name.lower() not in own and (has_failed or found.state in _FAILED),
+        )
         for found in member.instance.extensions or ()
     )
     asks_for_health = any(has_health_extension(pool.template) for pool in pools)

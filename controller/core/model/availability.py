@@ -201,9 +201,11 @@ def is_provisioned(instance: Instance) -> bool:
     failure = instance.failure
     if failure is None or not is_extension_failure(failure.code) or has_failed_extension(instance):
         return False
-    foreign = {found.name.lower() for found in instance.extensions or () if found.is_foreign}
+    foreign = {
+        found.name.lower(): found.state for found in instance.extensions or () if found.is_foreign
+    }
     blamed = blamed_extension(failure.message)
-    return blamed.lower() in foreign if blamed else bool(foreign)
+    return blamed.lower() in foreign if blamed else not _FAILED.isdisjoint(foreign.values())
 
 
 def has_failed_extension(instance: Instance) -> bool:

@@ -489,3 +489,22 @@ def test_removed_health_extension_is_named() -> None:
     web.by_hand(vm(1), RemoveExtension("HealthExtension"))
     web.run(5)
     assert f"{vm(1)}: the Application Health extension is not installed" in web.said
+
+
+@pytest.mark.parametrize("state", [ProvisioningState.UPDATING, ProvisioningState.SUCCEEDED])
+def test_blamed_foreign_extension_recovers(state: ProvisioningState) -> None:
+    """A VM that has failed for an extension of others still serves when they try that one again."""
+    message = "VM has reported a failure when processing extension 'Monitor'."
+    foreign = Extension("MDE.Linux", ProvisioningState.FAILED), Extension("Monitor", state)
+
+    def failed(instance: Instance) -> Instance:
+        return replace(
+            instance,
+            extensions=(*instance.extensions, *foreign),
+            provisioning_state=ProvisioningState.FAILED,
+            failure=Failure("VMExtensionProvisioningError", message),
+        )
+
+    web, reports = old_fleet()
+    reports.always = lambda instance: failed(instance) if instance.name == vm(1) else instance
+    assert web.one_pass().status.ready == 3
