@@ -86,14 +86,21 @@ def failing_after(
     }
     attempts = {**results.failed, **in_doubt}
     has_changed_vms = results.changes_of_vms.difference(request.subject for request in before)
+    with_error = {_verb_and_name(words) for _, words in results.failed.values()}
     failing = {
         request.subject: request
         for request in (() if has_changed_vms else before)
         if results.undecided is None
         or request.subject in results.undecided
         or request.subject in attempts
+        or _verb_and_name(request.subject) in with_error
     }
     for subject, (reason, error) in attempts.items():
         request = failing.get(subject) or FailingRequest(subject, reason, error, now, now)
         failing[subject] = replace(request, error=error, last=now)
     return tuple(failing.values())
+
+
+def _verb_and_name(words: str) -> str:
+    """Return the part of the words for a request that does not depend on its answer."""
+    return words.partition(": ")[0]

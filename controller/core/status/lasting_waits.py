@@ -262,7 +262,7 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
 
 
 def _precedes_edit(context: PlanningContext, failed: Member) -> bool:
-    """Whether the template or the sizes of a pool have changed since a creation. That may be the remedy for its failure."""
+    """Whether a rollout or rollback has begun since a creation. Its template may be the remedy for its failure."""
     progress = advance(context).get(context.pools[failed.name].name)
     return progress is not None and not was_created(failed, progress)
 

@@ -254,3 +254,20 @@ def test_denied_move_is_one_stall() -> None:
     assert web.watch(16)[-1]
 
     assert None not in _reasons(web.watch(24))
+
+
+@pytest.mark.parametrize(
+    ("change", "kind"), [(_scale_out, "create"), (_scale_in, "delete"), (_scale_in, "drain")]
+)
+def test_error_ends_no_stall(change: Callable[[RunningFleet], None], kind: str) -> None:
+    """A request without effect keeps the fleet stalled when one attempt gets an error."""
+    web = WatchedFleet(kind, None)
+    change(web)
+    stalls = web.watch(20)[-1:]
+    for error, minutes in ((SERVER_ERROR, 1), (None, 5)):
+        web.azure.error = error
+        stalls += web.watch(minutes)
+    assert _reasons(stalls) == {"Stuck"}
+
+    web.azure.kind = ""
+    assert _reasons(web.watch(15)[1:]) == {None}
