@@ -273,9 +273,11 @@ def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
     if any(blocked.reason in _FOR_PROMISES for blocked in plan.obstacles):
         return True
     pool = context.pools[failed.name]
-    # A VM that waits for more than its turn, such as a later step of the rollout, needs no successor yet.
+    # A VM that waits for more than its turn or a place, such as a later step of the rollout, needs no successor yet.
     due = (
-        work for work in plan.disruptions if not work.waits or work.waits.reason is Prevented.BUDGET
+        work
+        for work in plan.disruptions
+        if not work.waits or work.waits.reason in {Prevented.BUDGET, *_FOR_PLACES}
     )
     to_replace = (work.instance for work in due if work.reason in REPLACEMENTS)
     apart = {*plan.replacing, *to_replace, *plan.substituted, *plan.creating, *context.lost}

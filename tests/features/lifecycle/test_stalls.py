@@ -190,6 +190,21 @@ def test_single_passes_see_refused_move() -> None:
     assert found[1:] == ["Promise"] * 8
 
 
+def test_rare_passes_see_full_zone() -> None:
+    """Single passes that are about as far apart as the attempts in a full zone find the fleet stalled after each attempt."""
+    web = RunningFleet(update=quick(0))
+    refused = CreationFault(CreationOutcome.ALLOCATION_FAILED, 999, at=web.region.clock.elapsed)
+    web.scenario(creations=(refused,))
+    web.ask(vm(1))
+    after_attempts = []
+    for _ in range(16):
+        web.new_process()
+        web.one_pass()
+        after_attempts += [web.stalled] if web.plan.deletes else []
+        web.skip(45)
+    assert set(after_attempts) == {"Availability", "Promise"}
+
+
 def test_single_passes_try_an_edit() -> None:
     """A creation that failed before an edit of the template does not stall the single pass that tries the new one."""
     web = RunningFleet(update=quick(0))
