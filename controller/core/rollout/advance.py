@@ -131,7 +131,7 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     fleet, stored = context.fleet, read_progress(context.observed)
     found = {one.key: one for one in entries}
     kept: set[str] = set()
-    if fleet.update.rolling and (staying := _in_removed_pools(context)):
+    if fleet.update.rolling and (staying := _in_removed_pools(context, stored)):
         kept = {key_of_pool(vm.pool or "") for vm in staying}
         # A new pool that wants no VM yet may be the renamed one. It takes that entry when its VMs join it.
         empty = {key_of_pool(pool.name) for pool in fleet.pools if not pool.count} - stored.keys()
@@ -148,11 +148,19 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     return format_progress((*found.values(), *others))
 
 
-def _in_removed_pools(context: PlanningContext) -> list[Member]:
-    """Return the VMs that keep the tag of a pool which the spec no longer has: they fit no other, or their slots cannot move."""
-    present = {pool.name for pool in context.fleet.pools}
-    with_slots = context.observed.managed if context.fleet.identity else ()
-    return [*context.by_phase.outside, *(vm for vm in with_slots if (vm.pool or "") not in present)]
+def _in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
+    """Return the VMs with the tag of a pool which the spec no longer has, unless they take its entry along to another one.
+
+    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. Slots cannot move.
+    """
+    pools = context.fleet.pools
+    present = {pool.name for pool in pools}
+    tagged = [vm for vm in context.observed.managed if (vm.pool or "") not in present]
+    if tagged and not context.fleet.identity:
+        heirs = [pool for pool in pools if edits.inherited(context, pool, stored)]
+        on_record = (vm for vm in tagged if key_of_pool(vm.pool or "") in stored)
+        tagged = [vm for vm in on_record if context.pool_of(vm) not in heirs]
+    return [*context.by_phase.outside, *tagged]
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -58,9 +58,7 @@ def _for_adopted(
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
     key, version = key_of_pool(pool.name), versions.version_of(pool)
-    before = known.get(key)
-    if before is None or (before.state is State.IDLE and _has_only_joined(context, pool, known)):
-        before = _of_former_name(context, pool, known) or before
+    before = inherited(context, pool, known) or known.get(key)
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
         # If no pool is on record, one without VMs may have had the edit of the others.
@@ -222,6 +220,16 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
         digest = next(recorded, versions.digest_of(version))
         found[digest] = sum(members.is_updated(version, one) for one in serving)
     return found
+
+
+def inherited(
+    context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
+) -> Progress | None:
+    """Return the progress that a pool takes over in this pass from the former pool of its VMs."""
+    own = known.get(key_of_pool(pool.name))
+    if own is None or (own.state is State.IDLE and _has_only_joined(context, pool, known)):
+        return _of_former_name(context, pool, known)
+    return None
 
 
 def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:

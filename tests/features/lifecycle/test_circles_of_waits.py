@@ -814,3 +814,20 @@ def test_drained_vm_is_no_deadlock(quorum: dict[str, str] | None) -> None:
     web.run(60)
     assert web.stalled == "Availability"
     assert f"not available: {vm(1)}" in web.said
+
+
+def test_edit_outlasts_unfinished_move() -> None:
+    """A renamed and edited pool rolls out to its VM, although that counted towards another pool while a lock kept its old tag."""
+
+    def renamed(new: int, other: int) -> list[object]:
+        return [*pools(NEW, new=new)["pools"], *pools(other=other)["pools"]]
+
+    web = RunningFleet(update=quick(0), **pools(old=1, other=1))
+    web.missing = 2
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.edit(pools=renamed(new=0, other=2))
+    web.run(2)
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
+    web.edit(pools=renamed(new=1, other=1))
+    web.converge(60)
+    assert web.images[NEW] == 1
