@@ -131,14 +131,14 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     fleet, stored = context.fleet, read_progress(context.observed)
     found = {one.key: one for one in entries}
     kept: set[str] = set()
-    if fleet.update.rolling and (staying := _in_removed_pools(context, stored)):
+    if fleet.update.rolling and (staying := in_removed_pools(context, stored)):
         kept = {key_of_pool(vm.pool or "") for vm in staying}
         # A new pool that wants no VM yet may be the renamed one. It takes that entry when its VMs join it.
         empty = {key_of_pool(pool.name) for pool in fleet.pools if not pool.count} - stored.keys()
         found = {
             key: one
             for key, one in found.items()
-            if key not in empty or one.state is not State.IDLE
+            if key not in empty or one.state is not State.IDLE or one.pause
         }
     elif not (fleet.update.rolling or fleet.update.is_given):
         unfinished = {State.ROLLING, State.ROLLED_BACK}
@@ -148,7 +148,7 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     return format_progress((*found.values(), *others))
 
 
-def _in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
+def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
     """Return the VMs with the tag of a pool which the spec no longer has, unless they take its entry along to another one.
 
     Until a VM has its new tag, a further edit can send it to a pool that needs that entry. Slots cannot move.
@@ -159,7 +159,9 @@ def _in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) 
     if tagged and not context.fleet.identity:
         heirs = [pool for pool in pools if edits.inherited(context, pool, stored)]
         on_record = (vm for vm in tagged if key_of_pool(vm.pool or "") in stored)
-        tagged = [vm for vm in on_record if context.pool_of(vm) not in heirs]
+        # An entry is handed on once. If it stayed, it would overwrite that of its heir in each pass.
+        handed_on = {vm.pool for vm in tagged if context.pool_of(vm) in heirs}
+        tagged = [vm for vm in on_record if vm.pool not in handed_on]
     return [*context.by_phase.outside, *tagged]
 
 

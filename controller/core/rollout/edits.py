@@ -228,7 +228,10 @@ def inherited(
     """Return the progress that a pool takes over in this pass from the former pool of its VMs."""
     own = known.get(key_of_pool(pool.name))
     if own is None or (own.state is State.IDLE and _has_only_joined(context, pool, known)):
-        return _of_former_name(context, pool, known)
+        former = _of_former_name(context, pool, known)
+        if former and own and own.pause and not former.pause:
+            return replace(former, pause=own.pause, is_pause_assumed=own.is_pause_assumed)
+        return former
     return None
 
 

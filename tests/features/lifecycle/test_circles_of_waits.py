@@ -831,3 +831,43 @@ def test_edit_outlasts_unfinished_move() -> None:
     web.edit(pools=renamed(new=1, other=1))
     web.converge(60)
     assert web.images[NEW] == 1
+
+
+def _with_locked_pool(old: int, **edited: int) -> RunningFleet:
+    """Return a fleet after an edit that removes the pool ``old``, whose VMs cannot get new tags."""
+    web = RunningFleet(update=quick(0), **pools(old=old, other=1))
+    web.missing = 3
+    for serial in range(1, old + 1):
+        web.lock(vm(serial), LockLevel.READ_ONLY)
+    web.edit(**pools(**edited))
+    web.run(3)
+    return web
+
+
+@pytest.mark.parametrize(
+    ("old", "before", "after"),
+    [
+        (2, {"new": 1, "other": 2}, {"new": 1, "other": 2}),
+        (1, {"new": 0, "other": 2}, {"new": 1, "other": 2}),
+        (1, {"new": 0, "other": 2}, {"new": 1, "other": 1}),
+    ],
+    ids=["split", "empty pool grows", "empty pool is joined"],
+)
+def test_pause_outlasts_unfinished_move(
+    old: int, before: dict[str, int], after: dict[str, int]
+) -> None:
+    """The record of a removed pool, which is kept for its locked VMs, ends no pause of another pool."""
+    web = _with_locked_pool(old, **before)
+    web.command("pause")
+    web.edit(**pools(**after))
+    web.run(10)
+    for serial in range(1, old + 1):
+        web.region.remove_lock(web.fleet.ref.instance_id(vm(serial)))
+    web.run(10)
+    web.edit(**pools(NEW, **after))
+    web.run(20)
+    assert not web.images[NEW]
+
+    web.command("resume")
+    web.converge()
+    assert set(web.images) == {NEW}
