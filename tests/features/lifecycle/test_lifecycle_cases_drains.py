@@ -808,3 +808,22 @@ def test_withdrawn_scale_in_keeps_a_stop() -> None:
     web.edit(replicas=3)
     web.run(15)
     assert (web.requests, web.serving) == ([], {vm(2), vm(3)})
+
+
+@pytest.mark.parametrize("name", ["b", "renamed"])
+def test_earlier_template_awaits_balancer(name: str) -> None:
+    """A VM may be in a backend pool that its pool's template no longer has, so its drain waits until that is read."""
+    spec = pools(a=2, b=1)
+    spec["pools"][1]["template"] = template(NEW)
+    web = RunningFleet(**spec, drain={"timeoutMinutes": 10})
+    for replicas in (1, 0):
+        spec = pools(a=2, **{name: replicas})
+        del spec["pools"][1]["template"]["network"]["loadBalancerBackendPools"]
+        web.edit(**spec)
+        web.new_process()
+        web.one_pass()
+    if web.plan.approval:
+        web.approve()
+    _run_with_unreadable_pool(web)
+    web.converge()
+    assert web.kinds(vm(3))[-2:] == ["drain", "delete"]
