@@ -75,7 +75,12 @@ def _above_replicas(
 
 def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
     """Say which slots wait for a VM that does not count. Elsewhere such a VM is replaced while it still exists."""
-    kept = {one.name: one for one in context.decisions.undeleted_failures}
+    kept = {
+        member.name: member
+        for member in context.decisions.undeleted_failures
+        if (slot := slot_of(context.fleet.ref, member.instance))
+        and slot.number <= context.pools[member.name].wanted.desired
+    }
     # Evenkeel's own hold ends after a day, but it is there so that a person decides.
     draft.blocked = [
         replace(one, optional=False, stalls=is_held_by_us(context, kept[one.instance]))

@@ -188,6 +188,18 @@ def test_empty_pool_loses_its_evicted_vm() -> None:
     assert web.names("delete") == [vm(1)]
 
 
+def test_unwanted_slot_waits_for_nothing() -> None:
+    """A held, evicted VM stalls its fleet only while its slot is wanted."""
+    web = SlotFleet(spot={"evictionPolicy": "Deallocate"})
+    evicted = web.slots["3"].name
+    web.hold(evicted)
+    web.evict(evicted)
+    web.until(lambda: web.stalled == "Held", 15)
+    web.edit(replicas=2)
+    web.run(2)
+    assert (web.stalled, web.last.status.summary, web.sent("delete")) == (None, "Ready", [])
+
+
 def test_record_of_a_large_fleet() -> None:
     """The tags have room for 1,000 slots after two zones were lost, and give the same disks back."""
     disks = {DiskName(Slot("data", n), lun, n % 3) for n in range(1, 1001) for lun in (0, 1)}
