@@ -48,6 +48,11 @@ def remember(memory: Memory, observed: Observed, now: datetime) -> Memory:
     )
 
 
+def ends_of_doubt(memory: Memory) -> list[datetime]:
+    """Return when each unanswered delete request can no longer arrive, so that its VM counts again."""
+    return [sent + LATE_REQUEST for _, sent in memory.unanswered_deletes if sent]
+
+
 def note_unanswered_deletes(memory: Memory, names: Iterable[str], now: datetime) -> Memory:
     """Remember VMs whose delete request got no response."""
     return replace(

@@ -17,7 +17,6 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
 from controller.core.model.reasons import OUTAGES, REPLACEMENTS, Blocked, Prevented, Reason
-from controller.core.model.serials import LATE_REQUEST
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -315,8 +314,6 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     """Yield the times before which the fleet may go on by itself."""
     ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
     yield from filter(None, ends - next_attempts(plan))
-    # A VM counts again when its unanswered delete request can no longer arrive.
-    yield from (sent + LATE_REQUEST for _, sent in context.memory.unanswered_deletes if sent)
     if not (context.memory.lasting_wait or _only_tries_again(context, plan)):
         # Work that has just begun gets time, but not another attempt of a fleet that is stalled.
         streaks = read_pace(context.observed).streaks

@@ -299,6 +299,16 @@ def test_command_waits_for_a_start(startup: int, edit: dict[str, Any]) -> None:
     assert asyncio.run(passes).end is EndReason.CONVERGED
 
 
+def test_scale_in_turns_to_stopped_vm() -> None:
+    """A stopped VM stalls nothing if the scale-in takes it when the delete request for another can no longer arrive."""
+    web = RunningFleet()
+    web.edit(replicas=2)
+    web.memory = note_unanswered_deletes(web.memory, [vm(3)], web.region.clock.now)
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.names("delete")) == (None, [vm(2)])
+
+
 def test_unanswered_deletion_stalls_nothing() -> None:
     """A scale-in that waits until the delete request for another VM can no longer arrive is not stalled."""
     web = RunningFleet(**pools(old=1, new=1))
