@@ -85,9 +85,9 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         return None
     pool = context.pools[name].name
     # The floor is that of the edit, so it does not keep a VM until its successor serves.
-    successor, serving = successors(context).get(name), ledger.counts.serving
+    successor = successors(context).get(name)
     is_replaced = successor is not None and (
-        serving[successor] is Answer.YES or context.health[name] is Answer.NO
+        _serves_now(ledger, successor) or context.health[name] is Answer.NO
     )
     # Without the adopted VM, the surplus would look like that of a scale-in which needs no approval.
     is_cause = adoption.surplus(context) and adoption.is_added(context, proposal.member)
@@ -98,6 +98,12 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)
+
+
+def _serves_now(ledger: Ledger, name: str) -> bool:
+    """The ledger counts a drained VM as serving until its own work is admitted, which may come later in the plan."""
+    record = ledger.context.disruption_records.get(name)
+    return ledger.counts.serving[name] is Answer.YES and not (record and record.has_no_traffic)
 
 
 def _no_place_for_removed_pool(ledger: Ledger, proposal: Proposal) -> Blocked | None:

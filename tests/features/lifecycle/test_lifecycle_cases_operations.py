@@ -384,6 +384,19 @@ def test_restart_beside_an_unapproved_scale_in() -> None:
     assert (web.kinds(vm(1)), web.stalled) == (["drain", "restart", "restore"], "ApprovalNeeded")
 
 
+def test_unapproved_edit_awaits_successor() -> None:
+    """While an edit waits for approval, a replaced VM stays as long as its successor is drained for a restart."""
+    web = RunningFleet(replicas=15, drain={"timeoutMinutes": 10}, update=quick(maxSurge=3))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    web.ask(vm(16), action=Action.RESTART)
+    web.missing = 1
+    web.until(lambda: vm(16) not in web.serving)
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("restart"))
+    assert not web.sent("delete")
+
+
 def test_unapproved_scale_in_awaits_broken_vm() -> None:
     """A scale-in that waits for approval shows no healthy victim in place of an unhealthy VM that is drained for its repair."""
     repair = {"actions": ["Restart"], "graceMinutes": 1}
