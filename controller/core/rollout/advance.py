@@ -159,9 +159,14 @@ def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -
     if tagged and not context.fleet.identity:
         heirs = [pool for pool in pools if edits.inherited(context, pool, stored)]
         on_record = (vm for vm in tagged if key_of_pool(vm.pool or "") in stored)
-        # An entry is handed on once. If it stayed, it would overwrite that of its heir in each pass.
-        handed_on = {vm.pool for vm in tagged if context.pool_of(vm) in heirs}
-        tagged = [vm for vm in on_record if vm.pool not in handed_on]
+        # An idle entry is handed on once. If it stayed, it would overwrite that of its heir in each pass.
+        idle = {key for key, entry in stored.items() if entry.state is State.IDLE}
+        taken = {key_of_pool(vm.pool or "") for vm in tagged if context.pool_of(vm) in heirs}
+        tagged = [
+            vm
+            for vm in on_record
+            if context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken
+        ]
     return [*context.by_phase.outside, *tagged]
 
 

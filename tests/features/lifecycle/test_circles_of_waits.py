@@ -871,3 +871,21 @@ def test_pause_outlasts_unfinished_move(
     web.command("resume")
     web.converge()
     assert set(web.images) == {NEW}
+
+
+def test_paused_rollout_outlasts_split() -> None:
+    """A locked VM takes its paused rollout to a third pool, also after another VM has handed it on."""
+    web = RunningFleet(update=quick(0), **pools(old=2, other=1))
+    web.missing = 3
+    web.command("pause")
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    for counts in ({"old": 2, "other": 1}, {"new": 1, "other": 2}, {"new": 1, "other": 1, "c": 1}):
+        web.edit(**pools(NEW, **counts))
+        web.run(3)
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
+    web.run(10)
+    assert {rollout.state for rollout in web.plan.rollouts} == {"Paused"}
+
+    web.command("resume")
+    web.converge()
+    assert set(web.images) == {NEW}
