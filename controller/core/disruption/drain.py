@@ -289,5 +289,11 @@ def _possible_pools(context: PlanningContext, member: Member) -> list[str]:
     template = member.template or (pool.template if pool else None)
     own = [key.lower() for key in backend_pools_in(template)] if template else []
     is_certain = template and not member.adopted and created_from(template, member.fingerprint)
-    others = (key for key, found in known.items() if member.name in found.enabled or not is_certain)
+    # A mere doubt must not last: a VM that is where its pool's VMs are waits for no other that can never be read.
+    is_in_own = any(member.name in known[key].enabled for key in own if key in known)
+    others = (
+        key
+        for key, found in known.items()
+        if member.name in found.enabled or not (is_certain or (is_in_own and found.is_lasting))
+    )
     return list(dict.fromkeys((*own, *others)))

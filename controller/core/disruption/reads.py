@@ -12,7 +12,7 @@ from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles, tag_values
 from controller.core.model.serials import member_name, read_open_serials
-from controller.core.model.tags import ROLE
+from controller.core.model.tags import ROLE, created_from
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.limits import is_observe_only
@@ -23,7 +23,7 @@ from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from controller.core.model.observed import Member, Memory, Observed
     from controller.spec.values import Fleet
@@ -97,8 +97,24 @@ def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
     return frozenset(member.name for member in backends_to_read(fleet, observed))
 
 
-def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
-    """Return the backend pools to read: all of the known templates, if a VM is or may be drained."""
+def backend_pools_in_use(
+    fleet: Fleet, observed: Observed, before: Sequence[str]
+) -> tuple[str, ...]:
+    """Return the backend pools of the known templates, and those in use ``before`` while a VM has none of these templates."""
+    templates = versions.known_templates(fleet, observed)
+    found = {pool.lower(): pool for template in templates for pool in backend_pools_in(template)}
+    former = [pool for pool in before if pool.lower() not in found]
+    fingerprints = {member.fingerprint for member in observed.owned} if former else set()
+    are_all_known = all(
+        any(created_from(template, used) for template in templates) for used in fingerprints
+    )
+    return (*found.values(), *(() if are_all_known else former))
+
+
+def backend_pools_to_read(
+    fleet: Fleet, observed: Observed, before: Sequence[str] = ()
+) -> tuple[str, ...]:
+    """Return the backend pools to read: all that are in use, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
     may_be_drained = is_drained or read_pace(observed).undrained or has_lost_tags(observed)
@@ -107,10 +123,7 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     # A command drains a VM also if the spec has no ``drain``.
     if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
-    templates = versions.known_templates(fleet, observed)
-    return tuple(
-        {one.lower(): one for template in templates for one in backend_pools_in(template)}.values()
-    )
+    return backend_pools_in_use(fleet, observed, before)
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:

@@ -255,6 +255,7 @@ class Memory:
         failed_requests: Operations and changes of backend pools that were not made.
         versions: Templates and sizes that the pools have or had; None before the store has been read.
         stored_versions: Digests of those that are in the store.
+        backend_pools: The ids of the backend pools that the spec names, or named for VMs that may still exist.
         versions_read_at: When the store was last read.
         store_error: Why the store could not be read or written then; empty if it could.
         images: Whether each image exists, and when that was read.
@@ -319,6 +320,7 @@ class Memory:
     pause: str = ""
     set_up: frozenset[tuple[str, datetime | None]] = field(default=frozenset(), compare=False)
     deleted_created_at: tuple[tuple[str, datetime], ...] = field(default=(), compare=False)
+    backend_pools: tuple[str, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)

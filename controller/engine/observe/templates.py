@@ -40,12 +40,12 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     """Add the templates that this process remembers and that are stored to an observation.
 
     A new VM gets the extensions of its own template, also after an edit. Templates may contain secrets, so without rollouts they
-    are only remembered, and only while VMs are new or a drain may need their backend pools.
+    are only remembered, and only while VMs are new.
     """
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     has_rollouts = _has_rollouts(fleet, observed)
     store = context.services.templates if has_rollouts else None
-    if not (has_rollouts or fleet.drain or any(map(template_extensions, fleet.pools))):
+    if not (has_rollouts or any(map(template_extensions, fleet.pools))):
         if memory.versions is None:
             return observation
         return replace(observation, memory=replace(memory, versions=None))
@@ -62,7 +62,7 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     observed = versions.with_versions(observed, known)
     if error != observed.versions_error:
         observed = replace(observed, versions_error=error)
-    is_needed = has_rollouts or fleet.drain or _has_new_vms(observed)
+    is_needed = has_rollouts or _has_new_vms(observed)
     memory = replace(memory, versions=versions.still_needed(fleet, observed) if is_needed else ())
     return replace(observation, observed=observed, memory=memory)
 

@@ -827,3 +827,24 @@ def test_earlier_template_awaits_balancer(name: str) -> None:
     _run_with_unreadable_pool(web)
     web.converge()
     assert web.kinds(vm(3))[-2:] == ["drain", "delete"]
+
+
+class _ForbiddenSecondPool(Middleware):
+    async def traffic(self, ref: Any, pool: str, vms: Any) -> Any:
+        if pool.endswith("2"):
+            raise Forbidden("AuthorizationFailed", "")
+        return await super().traffic(ref, pool, vms)
+
+
+def test_balancer_of_other_pool_stalls_nothing() -> None:
+    """A VM of an earlier template that is found in its own backend pool waits for no forbidden one of another pool."""
+    spec = pools(a=3, b=1)
+    spec["pools"][1]["template"]["network"]["loadBalancerBackendPools"][0] += "2"
+    web = RunningFleet(**spec, drain={"timeoutMinutes": 10, "onFailure": "Wait"})
+    web.provider, web.missing = _ForbiddenSecondPool(web.provider), 1
+    spec["pools"][0]["template"] = template(NEW)
+    web.edit(**spec)
+    web.new_process()
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(40)
+    assert (web.stalled, web.kinds(vm(1))) == (None, ["drain", "restart", "restore"])
