@@ -21,16 +21,30 @@ if TYPE_CHECKING:
 
 def at_end(context: PlanningContext, pool: Pool, ending: Progress) -> tuple[range, ...]:
     """Return the serial numbers to record for a rollout that ends in this pass."""
-    return _ranges(context, pool, members.outdated(context, pool, ending))
+    # Like one that serves, a VM that is set aside keeps a size that no edit has removed.
+    is_edit = ending.good != ending.target or ending.oldest
+    aside = (
+        vm
+        for vm in _set_aside(context, pool)
+        if is_edit or ending.has_skipped(serial_of(vm.name) or 0)
+    )
+    return _ranges(context, pool, (*members.outdated(context, pool, ending), *aside))
 
 
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Forget the VMs that have a listed size by now. A short list alone changes nothing."""
-    present = members.active(context, pool) if progress.skipped else ()
+    present = (
+        (*members.active(context, pool), *_set_aside(context, pool)) if progress.skipped else ()
+    )
     recorded = [vm for vm in present if progress.has_skipped(serial_of(vm.name) or 0)]
     if not any(members.has_size(pool, vm) for vm in recorded):
         return progress
     return replace(progress, skipped=_ranges(context, pool, recorded))
+
+
+def _set_aside(context: PlanningContext, pool: Pool) -> list[Member]:
+    """Return the warm and quarantined VMs of a pool. A rollout passes them over, and they may serve again."""
+    return [vm for vm in context.observed.with_role if context.pool_of(vm) is pool]
 
 
 def _ranges(context: PlanningContext, pool: Pool, vms: Iterable[Member]) -> tuple[range, ...]:

@@ -21,7 +21,7 @@ from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
-from tests.harness.scaling_fleet import ScalingFleet, fleet_of
+from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 
 pytestmark = pytest.mark.slow
 KEEP = {"how": "Deallocate"}
@@ -274,3 +274,16 @@ def test_waiting_pool_hides_no_stall() -> None:
     plan = replace(web.plan, lasting_wait=None, rollouts=(web.rollout, asleep))
     context = observe_context(web.fleet, seen, web.last.memory, seen.observed_at)
     assert find_lasting_wait(context, plan) == web.plan.lasting_wait
+
+
+def test_deallocated_vms_get_new_size_later() -> None:
+    """VMs that were deallocated during the rollout of another size are replaced after their start."""
+    web = ScalingFleet(4, autoscale=autoscale(), scaleIn={"how": "Deallocate"}, update=quick(0))
+    web.reach(4)
+    web.needs = 2
+    web.reach(2)
+    web.edit(sizes=["Standard_E2s_v5"])
+    web.settle("Done")
+    web.needs = 4
+    web.reach(4)
+    assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
