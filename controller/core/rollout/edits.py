@@ -255,7 +255,7 @@ def _of_former_name(
     untagged = (vm for vm in context.unclaimed if vm.instance.size.lower() in sizes)
     every = (*context.observed.managed, *untagged)
     own = [member for member in every if context.pool_of(member) is pool]
-    tagged = Counter(key_of_pool(member.pool or "") for member in own)
+    tagged = Counter(key_of_pool(vm.pool or "") for vm in own if (vm.pool or "") != pool.name)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
     in_spec = {key_of_pool(other.name) for other in context.fleet.pools}
     with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}

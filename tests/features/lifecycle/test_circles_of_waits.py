@@ -9,6 +9,7 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
+from controller.core.model.tags import FORMER_POOL, POOL
 from controller.spec.values import Action
 from providers.base import Health, LockLevel, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
@@ -889,3 +890,16 @@ def test_paused_rollout_outlasts_split() -> None:
     web.command("resume")
     web.converge()
     assert set(web.images) == {NEW}
+
+
+def test_edit_outlasts_half_tagged_pool() -> None:
+    """VMs that join an empty pool get its template, also if one has its new tag before the scale set records the rollout."""
+    new = pools(NEW, new=2)["pools"][0]
+    spec = pools(old=2)
+    spec["pools"].append(new | {"replicas": 0})
+    web = RunningFleet(update=quick(0), **spec)
+    web.missing = 2
+    web.edit(pools=[new])
+    web.by_hand(vm(1), TagChange({POOL: "new", FORMER_POOL: "old"}))
+    web.converge(60)
+    assert web.images == {NEW: 2}
