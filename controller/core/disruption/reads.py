@@ -12,7 +12,7 @@ from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles, tag_values
 from controller.core.model.serials import member_name, read_open_serials
-from controller.core.model.tags import ROLE, created_from
+from controller.core.model.tags import ROLE
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.limits import is_observe_only
@@ -23,9 +23,9 @@ from controller.core.warm_pool import record as warm_pool
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
-    from controller.core.model.observed import Member, Memory, Observed
+    from controller.core.model.observed import Member, Memory, Observed, PoolsByFingerprint
     from controller.spec.values import Fleet
     from providers.base import Document
 
@@ -98,21 +98,23 @@ def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
 
 
 def backend_pools_in_use(
-    fleet: Fleet, observed: Observed, before: Sequence[str]
-) -> tuple[str, ...]:
-    """Return the backend pools of the known templates, and those in use ``before`` while a VM has none of these templates."""
-    templates = versions.known_templates(fleet, observed)
-    found = {pool.lower(): pool for template in templates for pool in backend_pools_in(template)}
-    former = [pool for pool in before if pool.lower() not in found]
-    fingerprints = {member.fingerprint for member in observed.owned} if former else set()
-    are_all_known = all(
-        any(created_from(template, used) for template in templates) for used in fingerprints
-    )
-    return (*found.values(), *(() if are_all_known else former))
+    fleet: Fleet, observed: Observed, before: PoolsByFingerprint
+) -> PoolsByFingerprint:
+    """Return the backend pools of the known templates, and of those from ``before`` that a VM has or may have."""
+    found = {
+        fingerprint: backend_pools_in(known)
+        for known in versions.known_templates(fleet, observed)
+        for fingerprint in (known.fingerprint, known.exact_fingerprint, *known.earlier_fingerprints)
+    }
+    former = {key: pools for key, pools in before if key not in found}
+    used = {member.fingerprint for member in observed.managed} if former else set()
+    if used <= {*found, *former}:
+        former = {key: pools for key, pools in former.items() if key in used}
+    return (*found.items(), *former.items())
 
 
 def backend_pools_to_read(
-    fleet: Fleet, observed: Observed, before: Sequence[str] = ()
+    fleet: Fleet, observed: Observed, before: PoolsByFingerprint = ()
 ) -> tuple[str, ...]:
     """Return the backend pools to read: all that are in use, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
@@ -123,7 +125,8 @@ def backend_pools_to_read(
     # A command drains a VM also if the spec has no ``drain``.
     if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
-    return backend_pools_in_use(fleet, observed, before)
+    in_use = backend_pools_in_use(fleet, observed, before)
+    return tuple({pool.lower(): pool for _, pools in in_use for pool in pools}.values())
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:

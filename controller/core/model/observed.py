@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from providers.slots import SlotResource
 
 
+PoolsByFingerprint = tuple[tuple[str, tuple[str, ...]], ...]
 _Result = TypeVar("_Result")
 
 MAX_SERIAL = 99_999_999
@@ -255,7 +256,7 @@ class Memory:
         failed_requests: Operations and changes of backend pools that were not made.
         versions: Templates and sizes that the pools have or had; None before the store has been read.
         stored_versions: Digests of those that are in the store.
-        backend_pools: The ids of the backend pools that the spec names, or named for VMs that may still exist.
+        backend_pools: The ids of the backend pools of each template that the spec has, or that a VM may still have.
         versions_read_at: When the store was last read.
         store_error: Why the store could not be read or written then; empty if it could.
         images: Whether each image exists, and when that was read.
@@ -320,7 +321,7 @@ class Memory:
     pause: str = ""
     set_up: frozenset[tuple[str, datetime | None]] = field(default=frozenset(), compare=False)
     deleted_created_at: tuple[tuple[str, datetime], ...] = field(default=(), compare=False)
-    backend_pools: tuple[str, ...] = field(default=(), compare=False)
+    backend_pools: PoolsByFingerprint = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)

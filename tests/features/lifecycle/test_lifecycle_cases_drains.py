@@ -848,3 +848,17 @@ def test_balancer_of_other_pool_stalls_nothing() -> None:
     web.ask(vm(1), action=Action.RESTART)
     web.run(40)
     assert (web.stalled, web.kinds(vm(1))) == (None, ["drain", "restart", "restore"])
+
+
+def test_mistyped_balancer_is_forgotten() -> None:
+    """A forbidden backend pool of a template that no VM has got stalls nothing after it has left the spec."""
+    web = RunningFleet(drain={"timeoutMinutes": 10, "onFailure": "Wait"})
+    web.provider, web.missing = _ForbiddenSecondPool(web.provider), 1
+    for suffix in "23":
+        edited = template()
+        edited["network"]["loadBalancerBackendPools"][0] += suffix
+        web.edit(template=edited)
+        web.run(2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(60)
+    assert (web.stalled, web.kinds(vm(1))) == (None, ["drain", "restart", "restore"])

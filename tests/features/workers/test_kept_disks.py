@@ -20,7 +20,7 @@ from controller.core.status.lasting_waits import find_lasting_wait
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 
 pytestmark = pytest.mark.slow
@@ -276,9 +276,15 @@ def test_waiting_pool_hides_no_stall() -> None:
     assert find_lasting_wait(context, plan) == web.plan.lasting_wait
 
 
+class _WithKeptVms(ScalingFleet):
+    def ceiling(self) -> int:
+        """How many VMs may exist. Those that are deallocated are no surge."""
+        return super().ceiling() + len(self.deallocated)
+
+
 def test_deallocated_vms_get_new_size_later() -> None:
     """VMs that were deallocated during the rollout of another size are replaced after their start."""
-    web = ScalingFleet(4, autoscale=autoscale(), scaleIn={"how": "Deallocate"}, update=quick(0))
+    web = _WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
     web.reach(4)
     web.needs = 2
     web.reach(2)
@@ -287,3 +293,15 @@ def test_deallocated_vms_get_new_size_later() -> None:
     web.needs = 4
     web.reach(4)
     assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
+
+
+def test_kept_vms_return_to_former_backend_pool() -> None:
+    """VMs that were deallocated while their backend pool left the spec get connections again."""
+    web = at_night(drain={"timeoutMinutes": 1})
+    edited = template()
+    edited["network"]["loadBalancerBackendPools"][0] += "2"
+    web.edit(template=edited)
+    web.run(3)
+    web.skip(NIGHT_ENDS - 15 - web.minute)
+    web.run(30)
+    assert len(web.serving) == 3, web.kinds(vm(1))
