@@ -25,6 +25,7 @@ from providers.simulated.world.scenario import (
     ExtensionFault,
     LockFault,
 )
+from tests.features.lifecycle.test_lifecycle_cases_templates import LARGE, resize
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, set_health
@@ -903,3 +904,20 @@ def test_edit_outlasts_half_tagged_pool() -> None:
     web.by_hand(vm(1), TagChange({POOL: "new", FORMER_POOL: "old"}))
     web.converge(60)
     assert web.images == {NEW: 2}
+
+
+def test_reused_name_starts_no_rollout() -> None:
+    """A pool takes nothing from a later one with its former name, also if a lock has kept that name on its VMs."""
+    web = RunningFleet(update=quick(0), **pools(old=1))
+    web.missing = 3
+    web.edit(**pools(new=1))
+    web.run(3)
+    resize(web, vm(1), LARGE)
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.edit(pools=[*pools(new=1)["pools"], *pools(NEW, old=0)["pools"]])
+    web.run(8)
+    web.edit(**pools(new=1))
+    web.run(3)
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
+    web.run(30)
+    assert vm(1) not in web.names("delete")
