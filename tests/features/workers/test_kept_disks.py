@@ -17,6 +17,7 @@ from controller.core.model.steps import Delete, Victim
 from controller.core.plan import observe_context
 from controller.core.rollout.rollout_notes import WAITING
 from controller.core.status.lasting_waits import find_lasting_wait
+from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.harness.builders import NOW
@@ -283,13 +284,15 @@ class _WithKeptVms(ScalingFleet):
 
 
 def test_deallocated_vms_get_new_size_later() -> None:
-    """VMs that were deallocated during the rollout of another size are replaced after their start."""
+    """VMs that were deallocated during the rollout of another size are replaced after their start, also if the earlier sizes are lost."""
     web = _WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
     web.reach(4)
     web.needs = 2
     web.reach(2)
     web.edit(sizes=["Standard_E2s_v5"])
     web.settle("Done")
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
     web.needs = 4
     web.reach(4)
     assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
