@@ -67,9 +67,9 @@ etcd: $(RUNTIME_STAMP)
 	       && apt-get download -qq etcd-server && dpkg -x etcd-server_*.deb etcd && rm etcd-server_*.deb; } \
 	  || echo "etcd cannot be downloaded: the test of a quorum database is skipped" >&2
 
-# Three extra workers, because tests with real processes mostly wait. Each worker costs up to half a minute of imports.
+# Two extra workers, because tests with real processes mostly wait. Each worker costs up to half a minute of imports.
 test: $(STAMP) browser prometheus etcd ## run the tests, with a sample of their seeds and variants
-	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 3)) --dist worksteal -q
+	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 2)) --dist worksteal -q
 
 oldest:
 	@$(MAKE) --no-print-directory PYTHON=python3.11 VENV=$(OLDEST_VENV) $(OLDEST_VENV)/.installed

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import math
 import os
 import signal
 from functools import partial
@@ -18,7 +17,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 LEFT_OUT = "were left out"
-MOSTLY_WAITING = ("tests/engine/lease/", "tests/situations/")
 
 
 @pytest.fixture
@@ -50,21 +48,6 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if config.option.markexpr != "not slow" or not collection_path.match("test_*.py"):
         return None
     return b"\npytestmark = pytest.mark.slow" in collection_path.read_bytes() or None
-
-
-@pytest.hookimpl(trylast=True)
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Let every second worker begin with tests that mostly wait. At the end of a run they would leave the cores idle.
-
-    With ``--dist worksteal``, each worker begins with an equal slice of the list.
-    """
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    starts = [len(items) * worker // workers for worker in range(0, workers, 2)]
-    waiting = [item for item in items if item.nodeid.startswith(MOSTLY_WAITING)]
-    items[:] = [item for item in items if not item.nodeid.startswith(MOSTLY_WAITING)]
-    size = math.ceil(len(waiting) / len(starts))
-    for part, start in enumerate(starts):
-        items[start:start] = waiting[part * size : (part + 1) * size]
 
 
 def pytest_collection_finish() -> None:
