@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale import planning
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
-from controller.core.context.pending_deletions import ends_of_doubt
 from controller.core.disruption import marking, repair
 from controller.core.lifecycle import naming, set_up_record
 from controller.core.model.availability import AVAILABLE, is_being_stopped
@@ -129,7 +128,7 @@ def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -
         plan,
         disruptions=tuple(sorted(draft.disruptions, key=lambda one: one.instance)),
         substituted=draft.substituted,
-        grace_ends=(*draft.grace_ends, *ends_of_doubt(context.memory)),
+        grace_ends=(*draft.grace_ends, *pending_deletions.arrival_deadlines(context.memory)),
         replacing=tuple(one.instance for one in replaced if one.instance in active),
         waiting=tuple(replace(one.waits, instance=one.instance) for one in begun if one.waits),
         to_replace=tuple(

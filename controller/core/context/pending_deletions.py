@@ -48,7 +48,7 @@ def remember(memory: Memory, observed: Observed, now: datetime) -> Memory:
     )
 
 
-def ends_of_doubt(memory: Memory) -> list[datetime]:
+def arrival_deadlines(memory: Memory) -> list[datetime]:
     """Return when each unanswered delete request can no longer arrive, so that its VM counts again."""
     return [sent + LATE_REQUEST for _, sent in memory.unanswered_deletes if sent]
 

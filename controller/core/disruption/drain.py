@@ -289,7 +289,7 @@ def _possible_pools(context: PlanningContext, member: Member) -> list[str]:
     template = member.template or (pool.template if pool else None)
     own = [key.lower() for key in backend_pools_in(template)] if template else []
     is_certain = template and not member.adopted and created_from(template, member.fingerprint)
-    # A mere doubt must not last: a VM that is where its pool's VMs are waits for no other that can never be read.
+    # A VM that is found in its own backend pool ignores others with a lasting error, or its drain would never end.
     is_in_own = any(member.name in known[key].enabled for key in own if key in known)
     others = (
         key

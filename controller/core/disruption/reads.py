@@ -108,6 +108,7 @@ def backend_pools_in_use(
     }
     former = {key: pools for key, pools in before if key not in found}
     used = {member.fingerprint for member in observed.managed} if former else set()
+    # A VM with an unknown fingerprint may be in any former backend pool, so none is forgotten while it exists.
     if used <= {*found, *former}:
         former = {key: pools for key, pools in former.items() if key in used}
     return (*found.items(), *former.items())

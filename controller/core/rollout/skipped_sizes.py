@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def at_end(context: PlanningContext, pool: Pool, ending: Progress) -> tuple[range, ...]:
     """Return the serial numbers to record for a rollout that ends in this pass."""
-    # Like one that serves, a VM that is set aside keeps a size that no edit has removed.
+    # A revert leaves the sizes of VMs that are set aside, unless an earlier rollout has skipped them.
     is_edit = ending.good != ending.target or ending.oldest
     aside = (
         vm
