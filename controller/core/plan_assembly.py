@@ -158,9 +158,9 @@ def _outages(context: PlanningContext) -> tuple[str, ...]:
 def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
     approval = plan.approval
     is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
-    # What was made up for lost records is stored also while frozen: the next pass finds the other tags again.
-    is_frozen = context.fleet.is_frozen and not rollout_notes.has_lost_tags(context.observed)
-    is_passive = plan.is_managed_elsewhere or is_frozen
+    # A frozen fleet records what no later pass could find out: the rollout behind a new VM, and what was made up for lost tags.
+    must_record = plan.creates or rollout_notes.has_lost_tags(context.observed)
+    is_passive = plan.is_managed_elsewhere or (context.fleet.is_frozen and not must_record)
     return replace(
         plan,
         set_up=set_up_record.new_tag_value(context, draft),

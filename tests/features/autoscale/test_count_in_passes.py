@@ -292,6 +292,17 @@ def test_frozen_fleet_only_grows() -> None:
     assert (web.recorded(), {one.kind for one in web.requests}) == (6, {"create", "install"})
 
 
+def test_frozen_growth_can_be_reverted() -> None:
+    """A VM that a frozen fleet has created from an edit that no pass had seen is replaced when that edit is reverted."""
+    web = at(3, template=template(), update=quick())
+    web.edit(NEW)
+    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
+    web.until(lambda: len(web.serving) == 4)
+    assert web.images == {OLD: 3, NEW: 1}
+    web.edit(OLD)
+    web.until(lambda: web.images == {OLD: 4})
+
+
 def test_frozen_fleet_repeats_no_operation() -> None:
     """An operation that has ended is not repeated if the scale set loses its tags while the fleet is frozen."""
     web = at(3)
