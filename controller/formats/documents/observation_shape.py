@@ -350,10 +350,11 @@ class BackendPoolShape(Shape):
     enabled: dict[str, bool]
     error: str = ""
     lasting: bool = False
+    may_contain: frozenset[Text] = frozenset()
 
     def value(self) -> BackendPool:
         """Return the controller's value."""
-        return BackendPool(self.enabled, self.error, self.lasting)
+        return BackendPool(self.enabled, self.error, self.lasting, self.may_contain)
 
 
 class FleetShape(Shape):
