@@ -19,12 +19,12 @@ from controller.core.model.phrases import some
 from controller.core.model.reasons import OUTAGES, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import place_of
-from controller.core.protection.disruption_blockers import is_off_on_purpose
+from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout.advance import advance
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.members import was_created
 from controller.core.rollout.rollout_notes import WAITING
-from controller.core.status.spec_match import REFUSED, is_moving, will_change
+from controller.core.status.spec_match import REFUSED, is_moving, left_to_rollout, will_change
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -75,12 +75,21 @@ def awaits_job(plan: Plan) -> bool:
 def replaced_later(plan: Plan) -> set[str]:
     """Return the VMs whose replacement waits only for a time, or for other fleets that go on."""
     no_ends = {None, *next_attempts(plan)}
-    return {
-        work.instance
-        for work in plan.disruptions
-        if work.action is Action.REPLACE and work.waits
-        if work.waits.passes or work.waits.until not in no_ends
-    }
+    protected = {blocked.instance for blocked in plan.obstacles if blocked.reason in LASTING}
+    given_up, queued = left_to_rollout(plan).difference(protected), _queued_pools(plan)
+
+    def is_replaced_later(work: Disruption) -> bool:
+        if work.instance in given_up and work.pool in queued:
+            return True
+        waits = work.waits if work.action is Action.REPLACE else None
+        return waits is not None and (waits.passes or waits.until not in no_ends)
+
+    return {work.instance for work in plan.disruptions if is_replaced_later(work)}
+
+
+def _queued_pools(plan: Plan) -> set[str]:
+    """Return the pools whose rollouts wait for other fleets."""
+    return {rollout.pool for rollout in plan.rollouts if rollout.state == WAITING}
 
 
 def _recently_down(plan: Plan, now: datetime) -> set[str]:
@@ -159,7 +168,7 @@ def _with_cause(
 def _waits(plan: Plan) -> Iterator[Blocked]:
     """Yield what work waits for within the fleet, each with its VM. Work that has begun comes first."""
     # A rollout that has not begun says itself what its pool waits for.
-    queued = {rollout.pool for rollout in plan.rollouts if rollout.state == WAITING}
+    queued = _queued_pools(plan)
     others = (work for work in plan.disruptions if work.pool not in queued)
     for work in sorted(others, key=lambda work: work.stage is Stage.PENDING):
         waits = work.waits
@@ -196,7 +205,7 @@ def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member
     awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
     notices, names = context.observed.notices, {member.name for member in missing}
     # The work that the plan shows for such a VM may be a repair, which an outage forbids.
-    queued = {rollout.pool for rollout in plan.rollouts if rollout.state == WAITING}
+    queued = _queued_pools(plan)
     is_queued = any(context.pools[name].name in queued for name in names.intersection(plan.rolling))
     return (
         awaits_gate

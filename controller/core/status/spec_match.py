@@ -222,17 +222,28 @@ def _is_replaced_soon(work: Disruption, now: datetime) -> bool:
     return work.action is Action.REPLACE and opens is not None and opens <= now + PROGRESS_DEADLINE
 
 
+def _stopped_pools(plan: Plan) -> set[str]:
+    return {one.pool for one in plan.rollouts if one.held or one.stuck or one.idle}
+
+
+def left_to_rollout(plan: Plan) -> set[str]:
+    """Return the broken VMs that a rollout will change in its turn. Until then the plan shows only the work that has given them up."""
+    stopped = _stopped_pools(plan)
+    return set(plan.rolling).intersection(
+        work.instance
+        for work in plan.disruptions
+        if work.stage is Stage.RESTING and work.pool not in stopped
+        if work.reason in REPAIRS or (work.needs_person and work.instance in plan.not_available)
+    )
+
+
 def _in_hand(plan: Plan) -> set[str]:
     """Return the VMs that Evenkeel will repair, replace, change or delete without a person, now or when their turn comes."""
-    stopped = {one.pool for one in plan.rollouts if one.held or one.stuck or one.idle}
-    rolling = set(plan.rolling)
+    stopped, in_rollout = _stopped_pools(plan), left_to_rollout(plan)
 
     def is_in_hand(work: Disruption) -> bool:
         if work.stage is Stage.RESTING:
-            is_broken = work.reason in REPAIRS or (
-                work.needs_person and work.instance in plan.not_available
-            )
-            return is_broken and work.instance in rolling and work.pool not in stopped
+            return work.instance in in_rollout
         is_later = work.stage is Stage.PENDING and work.reason is Reason.DRIFTED
         return _is_automatic(work) and not (is_later and work.pool in stopped)
 

@@ -248,3 +248,20 @@ def test_broken_vm_waits_for_its_wave() -> None:
     many.skip(hours=24)
     many.converge()
     assert many.images("prod") == [NEW, NEW]
+
+
+def test_dead_worker_awaits_its_wave() -> None:
+    """A worker that repair has given up and a scale-in must keep stalls nothing while its rollout waits for an earlier wave."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    world = ManyFleets(DEV_FIRST, DEV_AND_PROD, replicas=4, repair=repair)
+    world.region.make_unhealthy("prod-000003")
+    world.until(lambda: any(work.needs_person for work in world.reports["prod"].plan.disruptions))
+    world.edit("dev", "prod", template=template(NEW))
+    drain = {"hooks": ["runner"], "timeoutMinutes": 30}
+    world.edit("prod", replicas=3, scaleIn={"idleFirst": "jobs"}, drain=drain)
+    world.run(5)
+    report = world.reports["prod"]
+    assert [(found.instance, found.reason) for found in report.plan.blocked] == [
+        ("prod-000003", "IdleUnknown")
+    ]
+    assert {found.type: found.status for found in report.status.conditions}["Stalled"] == "False"
