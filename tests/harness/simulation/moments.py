@@ -210,11 +210,17 @@ def with_fewest_vms(fleet: Fleet, moments: Sequence[Moment]) -> Fleet:
     counts = [min(_counts(pool, moments)) for pool in fleet.pools]
     if fleet.migration and any(moment.old_vms for moment in moments):
         return _with_replicas(fleet, [0] * len(counts))
-    withheld = 0
+    withheld = max(_not_yet_migrated(fleet, moment) for moment in moments)
     if (limit := fleet.limits.max_hourly_cost) is not None and fleet.quorum is None:
         billed = max(len(moment.roles) + _left_by_demand(fleet, moment) for moment in moments)
-        withheld = max(0, with_most_vms(fleet, moments).replicas + billed - int(limit))
+        withheld = max(withheld, with_most_vms(fleet, moments).replicas + billed - int(limit))
     return _with_replicas(fleet, [max(0, count - withheld) for count in counts])
+
+
+def _not_yet_migrated(fleet: Fleet, moment: Moment) -> int:
+    """Count the VMs that a fleet does not get while its migration cannot begin, because the old set is missing."""
+    kept = fleet.migration and re.fullmatch(r"=(\d+)", moment.set_tags.get(tags.MIGRATION, ""))
+    return max(0, fleet.replicas - int(kept[1])) if kept else 0
 
 
 def _left_by_demand(fleet: Fleet, moment: Moment) -> int:

@@ -105,8 +105,13 @@ def _records_decide(observed: Observed, plan: Plan) -> bool:
 
 
 def _is_substitute(observed: Observed, member: Member) -> bool:
-    """Whether a VM was created in place of another one that has stayed, so that a scale-in deletes it first."""
-    return member.instance.tags.get(REPLACES) in {one.name for one in observed.owned}
+    """Whether a VM was created for a place that its original or an earlier successor has, so that a scale-in deletes it first."""
+    original = member.instance.tags.get(REPLACES)
+    return original is not None and any(
+        vm.name == original
+        or (vm.instance.tags.get(REPLACES) == original and vm.name < member.name)
+        for vm in observed.owned
+    )
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
