@@ -21,7 +21,7 @@ from providers.moved import forward
 from providers.observation import PartReader
 from providers.protection import ProtectionReader
 from providers.slots import slot_control
-from providers.traffic import BackendPoolFinder, TrafficControl
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -214,15 +214,6 @@ class Middleware:
         """Read which instances a backend pool may send new connections to. Raises ``Rejected`` if the provider cannot."""
         inner = self._traffic_control()
         return await self.on_read(Call.READ_TRAFFIC, lambda: inner.traffic(ref, pool, instances))
-
-    async def backend_pools_of(
-        self, ref: ScaleSetRef, instances: Sequence[Instance]
-    ) -> Mapping[str, frozenset[str]]:
-        """Read the backend pools of instances, if the inner provider can."""
-        inner = self.inner
-        if not isinstance(inner, BackendPoolFinder):
-            return {}
-        return await self.on_read(Call.READ_TRAFFIC, lambda: inner.backend_pools_of(ref, instances))
 
     async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Change a backend pool. Raises ``Rejected`` if the provider cannot."""

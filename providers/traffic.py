@@ -42,14 +42,3 @@ class TrafficControl(Protocol):
     async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Change one backend pool with one request that overwrites no change by others."""
         ...
-
-
-@runtime_checkable
-class BackendPoolFinder(Protocol):
-    """A provider that can tell which backend pools an instance is in. Providers need not have this method."""
-
-    async def backend_pools_of(
-        self, ref: ScaleSetRef, instances: Sequence[Instance]
-    ) -> Mapping[str, frozenset[str]]:
-        """Return the ARM ids of the backend pools of each instance in lower case, by its name. Those with unknown NICs are left out."""
-        ...

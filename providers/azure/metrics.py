@@ -1,20 +1,23 @@
-"""Metrics of resources.
+"""Metrics of resources, and the addresses by which other monitoring systems name VMs.
 
-Shapes: Monitor REST API 2023-10-01, ``Metrics_List``.
+Shapes: Monitor REST API 2023-10-01, ``Metrics_List``; Network REST API, ``NetworkInterfaces_List``.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 from urllib.parse import quote, urlencode
 
 import msgspec
 
+from providers.azure.network import NETWORK_API
+from providers.azure.paging import read_list
 from providers.azure.views import decode
+from providers.documents import mapping_in, mappings_in
 from providers.errors import Rejected
 from providers.monitoring import MetricSeries
-from providers.moved import forward
 
 if TYPE_CHECKING:
     from providers.azure.http.pipeline import Connection
@@ -57,6 +60,11 @@ class _Metric(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Metrics(msgspec.Struct, frozen=True):
     value: tuple[_Metric, ...]
+
+
+class _Page(msgspec.Struct, frozen=True, rename="camel"):
+    value: list[dict[str, Any]]
+    next_link: str | None = None
 
 
 async def read_metric(
@@ -102,5 +110,22 @@ def _series(series: _Series, question: MetricQuestion) -> MetricSeries:
     )
 
 
-if not TYPE_CHECKING:  # a type checker would accept any name
-    __getattr__ = forward(__name__)
+async def read_addresses(connection: Connection, group_id: str, region: str) -> dict[str, str]:
+    """List the NICs of the resource group, and return the names of their VMs by private IP address."""
+    nics = await read_list(
+        connection,
+        f"{group_id}/providers/Microsoft.Network/networkInterfaces",
+        {"api-version": NETWORK_API},
+        _Page,
+        region=region,
+        name="the list of NICs",
+    )
+    owners: defaultdict[str, set[str]] = defaultdict(set)
+    for nic in nics:
+        properties = mapping_in(nic, "properties")
+        vm = mapping_in(properties, "virtualMachine").get("id")
+        for entry in mappings_in(properties, "ipConfigurations"):
+            address = mapping_in(entry, "properties").get("privateIPAddress")
+            if isinstance(vm, str) and isinstance(address, str):
+                owners[address].add(vm.rpartition("/")[2])
+    return {address: names.pop() for address, names in owners.items() if len(names) == 1}

@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from providers.azure import backend_pools, images, metrics, nics, old_sets
+from providers.azure import backend_pools, images, metrics, old_sets
 from providers.azure.account import AzureAccount
 from providers.azure.catalog import SkuCatalog
 from providers.azure.companion_provider import AzureCompanions
@@ -289,12 +289,6 @@ class AzureProvider(AzureAccount, AzurePlainRequests, AzureCompanions):
         """Read whether a backend pool may send new connections to each of these instances that is in it."""
         return await backend_pools.traffic(self._connection(), ref.location, pool, instances)
 
-    async def backend_pools_of(
-        self, ref: ScaleSetRef, instances: Sequence[Instance]
-    ) -> Mapping[str, frozenset[str]]:
-        """Read the backend pools that the NICs of these instances are in."""
-        return await nics.backend_pools_of(self._connection(), ref, instances)
-
     async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Read a backend pool, and set admin states in it if its etag is unchanged."""
         await backend_pools.change_traffic(self._connection(), ref.location, change)
@@ -323,7 +317,7 @@ class AzureProvider(AzureAccount, AzurePlainRequests, AzureCompanions):
 
     async def addresses(self, group_id: str, location: str) -> Mapping[str, str]:
         """Read the names of the VMs in the resource group, by their private IP addresses."""
-        return await nics.read_addresses(self._connection(), group_id, location)
+        return await metrics.read_addresses(self._connection(), group_id, location)
 
     async def slot_resources(
         self, ref: ScaleSetRef, ids: Sequence[str], prefixes: Sequence[str] = ()

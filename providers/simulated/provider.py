@@ -121,13 +121,6 @@ class SimulatedProvider(SimulatedCompanions):
         names = [one.name for one in instances]
         return self._call(Call.OBSERVE, names, lambda: self.region.traffic(ref, pool, names))
 
-    async def backend_pools_of(
-        self, ref: ScaleSetRef, instances: Sequence[Instance]
-    ) -> Mapping[str, frozenset[str]]:
-        """Read the backend pools that the NICs of these instances are in."""
-        names = [instance.name for instance in instances]
-        return self._call(Call.OBSERVE, names, lambda: self.region.backend_pools_of(ref, names))
-
     async def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Set admin states in a backend pool."""
         self._call(Call.TRAFFIC, change.names, lambda: self.region.change_traffic(ref, change))

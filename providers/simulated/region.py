@@ -196,12 +196,6 @@ class SimulatedRegion:
         self.world.run_due_events()
         return backend_pools.traffic(self.world, ref, pool, names)
 
-    def backend_pools_of(self, ref: ScaleSetRef, names: Sequence[str]) -> dict[str, frozenset[str]]:
-        """Return the ids of the backend pools of these instances in lower case."""
-        self.world.run_due_events()
-        records = filter(None, (self.world.vms.member(ref, name) for name in names))
-        return {vm.name: frozenset(backend_pools.pools_of(self.world, vm)) for vm in records}
-
     def change_traffic(self, ref: ScaleSetRef, change: TrafficChange) -> None:
         """Set admin states in a backend pool."""
         self.world.run_due_events()

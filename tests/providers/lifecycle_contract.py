@@ -27,7 +27,7 @@ from providers.base import (
 from providers.errors import Conflict, Forbidden, Locked, NotFound, ProviderError, Rejected
 from providers.images import ImageReader, ImageVersionReader
 from providers.simulated.world.scenario import Cure, PoolFault, PoolProblem, RefusedChange
-from providers.traffic import BackendPoolFinder, TrafficControl
+from providers.traffic import TrafficControl
 from tests.providers.cloud_under_test import create_instance, create_scale_set, list_instances
 from tests.providers.region_setup import BALANCER, GALLERY_IMAGE, IMAGES, POOL, a_request, run
 
@@ -189,16 +189,6 @@ class LifecycleContract:
         for operation in (SetUserData("YQ=="), AGENT, RemoveExtension("agent")):
             with pytest.raises(Rejected, match="PropertyChangeNotAllowed"):
                 carry_out(cloud, operation)
-
-    def test_nics_show_backend_pools(self, cloud: Cloud) -> None:
-        """The backend pools of an instance are found without its template."""
-        start(cloud, VM)
-        run(cloud.provider.create(cloud.ref, a_request(OTHER)))
-        cloud.advance(LONGEST_SECONDS)
-        assert isinstance(cloud.provider, BackendPoolFinder)
-        instances = list(list_instances(cloud).values())
-        found = run(cloud.provider.backend_pools_of(cloud.ref, instances))
-        assert found == {VM: {POOL.lower()}, OTHER: set()}
 
     def test_traffic_stops_and_returns(self, cloud: Cloud) -> None:
         """A change affects only the named instances, and ignores those outside the pool."""

@@ -19,6 +19,7 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.tags import created_from
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.scaling.idle_workers import after_drain
 from controller.core.stateful.names import slot_key
@@ -283,13 +284,16 @@ def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools
 
 
 def _possible_pools(context: PlanningContext, member: Member) -> list[str]:
-    """Return the backend pools of a VM's template, and others that it is or may be in."""
+    """Return the backend pools of a VM's template, and others that it is found in. A VM of unknown origin may be in any."""
     known, pool = context.observed.backend_pools, context.pools.get(member.name)
     template = member.template or (pool.template if pool else None)
     own = [key.lower() for key in backend_pools_in(template)] if template else []
+    is_certain = template and not member.adopted and created_from(template, member.fingerprint)
+    # A VM that is found in its own backend pool ignores others with a lasting error, or its drain would never end.
+    is_in_own = any(member.name in known[key].enabled for key in own if key in known)
     others = (
         key
         for key, found in known.items()
-        if member.name in found.enabled or member.name in found.may_contain
+        if member.name in found.enabled or not (is_certain or (is_in_own and found.is_lasting))
     )
     return list(dict.fromkeys((*own, *others)))

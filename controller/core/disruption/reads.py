@@ -12,7 +12,7 @@ from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
 from controller.core.model import roles, tag_values
 from controller.core.model.serials import member_name, read_open_serials
-from controller.core.model.tags import ROLE, created_from
+from controller.core.model.tags import ROLE
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.limits import is_observe_only
@@ -25,7 +25,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.observed import Member, Memory, Observed
+    from controller.core.model.observed import Member, Memory, Observed, PoolsByFingerprint
     from controller.spec.values import Fleet
     from providers.base import Document
 
@@ -97,34 +97,37 @@ def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
     return frozenset(member.name for member in backends_to_read(fleet, observed))
 
 
-def with_unknown_template(fleet: Fleet, observed: Observed) -> tuple[Member, ...]:
-    """Return the VMs whose backend pools only their NICs show."""
-    of_pools = {pool.name: pool.template for pool in fleet.pools}
+def backend_pools_in_use(
+    fleet: Fleet, observed: Observed, before: PoolsByFingerprint
+) -> PoolsByFingerprint:
+    """Return the backend pools of the known templates, and of those from ``before`` that a VM has or may have."""
+    found = {
+        fingerprint: backend_pools_in(known)
+        for known in versions.known_templates(fleet, observed)
+        for fingerprint in (known.fingerprint, known.exact_fingerprint, *known.earlier_fingerprints)
+    }
+    former = {key: pools for key, pools in before if key not in found}
+    used = {member.fingerprint for member in observed.managed} if former else set()
+    # A VM with an unknown fingerprint may be in any former backend pool, so none is forgotten while it exists.
+    if used <= {*found, *former}:
+        former = {key: pools for key, pools in former.items() if key in used}
+    return (*found.items(), *former.items())
 
-    def is_known(member: Member) -> bool:
-        template = member.template or of_pools.get(member.pool or "")
-        return template is not None and created_from(template, member.fingerprint)
 
-    return tuple(vm for vm in backends_to_read(fleet, observed) if vm.adopted or not is_known(vm))
-
-
-def needs_backend_pools(fleet: Fleet, observed: Observed) -> bool:
-    """Whether a VM is or may be drained, or soon will be."""
+def backend_pools_to_read(
+    fleet: Fleet, observed: Observed, before: PoolsByFingerprint = ()
+) -> tuple[str, ...]:
+    """Return the backend pools to read: all that are in use, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
     may_be_drained = is_drained or read_pace(observed).undrained or has_lost_tags(observed)
     # A scale-in must know which VMs get no connections before it chooses others.
     may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
     # A command drains a VM also if the spec has no ``drain``.
-    return bool(may_be_drained or (fleet.drain and may_begin))
-
-
-def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
-    """Return the backend pools of the known templates, if they are needed."""
-    if not needs_backend_pools(fleet, observed):
+    if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
-    in_use = map(backend_pools_in, versions.known_templates(fleet, observed))
-    return tuple({pool.lower(): pool for pools in in_use for pool in pools}.values())
+    in_use = backend_pools_in_use(fleet, observed, before)
+    return tuple({pool.lower(): pool for _, pools in in_use for pool in pools}.values())
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:

@@ -10,58 +10,35 @@ from controller.core.model.observed import BackendPool
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
 from providers.images import ImageReader
 from providers.moved import forward
-from providers.traffic import BackendPoolFinder, TrafficControl
+from providers.traffic import TrafficControl
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from controller.core.model.observed import Observed
     from controller.engine.observe.observation import FleetObservation
     from controller.engine.pass_context import PassContext
     from controller.spec.values import Fleet
     from providers.base import Document, Provider
 
-_UNKNOWN_POOL = "(unknown)"
-"""Stands for the backend pools of NICs that could not be read."""
-
 
 async def read_backend_pools(
     context: PassContext, observation: FleetObservation
 ) -> FleetObservation:
     """Add to an observation to which VMs the load balancers send connections, if any VM is or may be drained."""
-    fleet, observed = observation.fleet, observation.observed
-    is_needed = reads.needs_backend_pools(fleet, observed)
-    pools = await _read_all(fleet, context.provider, observed) if is_needed else {}
+    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
+    in_use = reads.backend_pools_in_use(fleet, observed, memory.backend_pools)
+    if in_use != memory.backend_pools:
+        observation = replace(observation, memory=replace(memory, backend_pools=in_use))
+    ids = reads.backend_pools_to_read(fleet, observed, in_use)
+    pools = {
+        pool.lower(): await _read_backend_pool(fleet, context.provider, observed, pool)
+        for pool in ids
+    }
     maybe_drained = reads.maybe_drained(fleet, observed)
     if not (pools or maybe_drained):
         return observation
     return replace(
         observation, observed=replace(observed, backend_pools=pools, maybe_drained=maybe_drained)
     )
-
-
-async def _read_all(fleet: Fleet, provider: Provider, observed: Observed) -> dict[str, BackendPool]:
-    """Read the backend pools of the known templates, and those that the NICs of all other VMs are in."""
-    others = [member.instance for member in reads.with_unknown_template(fleet, observed)]
-    pools: dict[str, BackendPool] = {}
-    by_vm: Mapping[str, frozenset[str]] = {}
-    if others and isinstance(provider, BackendPoolFinder):
-        try:
-            by_vm = await provider.backend_pools_of(fleet.ref, others)
-        except ProviderError as error:
-            pools[_UNKNOWN_POOL] = _unread(observed, error)
-    of_nics = sorted({pool for ids in by_vm.values() for pool in ids})
-    for pool in (*reads.backend_pools_to_read(fleet, observed), *of_nics):
-        if pool.lower() not in pools:
-            pools[pool.lower()] = await _read_backend_pool(fleet, provider, observed, pool)
-
-    def maybe_in(key: str) -> frozenset[str]:
-        return frozenset(vm.name for vm in others if vm.name not in by_vm or key in by_vm[vm.name])
-
-    return {
-        key: replace(found, may_contain=maybe_in(key)) if found.error else found
-        for key, found in pools.items()
-    }
 
 
 async def _read_backend_pool(
@@ -75,16 +52,12 @@ async def _read_backend_pool(
     except NotFound:
         return BackendPool({})
     except ProviderError as error:
-        return _unread(observed, error)
+        is_lasting = isinstance(error, Forbidden | Rejected)
+        # Once the tags are written again, nothing would tell the lost drains from those of people.
+        if reads.has_lost_tags(observed) and not is_lasting:
+            raise
+        return BackendPool({}, str(error), is_lasting)
     return BackendPool(enabled)
-
-
-def _unread(observed: Observed, error: ProviderError) -> BackendPool:
-    is_lasting = isinstance(error, Forbidden | Rejected)
-    # Once the tags are written again, nothing would tell the lost drains from those of people.
-    if reads.has_lost_tags(observed) and not is_lasting:
-        raise error
-    return BackendPool({}, str(error), is_lasting)
 
 
 async def read_images(context: PassContext, observation: FleetObservation) -> FleetObservation:

@@ -189,8 +189,6 @@ def _lifecycle_entries(observed: Observed) -> dict[str, Json]:
 
 def _pool_entry(pool: BackendPool) -> dict[str, Json]:
     error: dict[str, Json] = {"error": pool.error, "lasting": pool.is_lasting} if pool.error else {}
-    if pool.may_contain:
-        error["mayContain"] = sorted(pool.may_contain)
     return {"enabled": ByName(dict(pool.enabled)), **error}
 
 

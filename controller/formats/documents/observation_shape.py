@@ -350,11 +350,10 @@ class BackendPoolShape(Shape):
     enabled: dict[str, bool]
     error: str = ""
     lasting: bool = False
-    may_contain: frozenset[Text] = frozenset()
 
     def value(self) -> BackendPool:
         """Return the controller's value."""
-        return BackendPool(self.enabled, self.error, self.lasting, self.may_contain)
+        return BackendPool(self.enabled, self.error, self.lasting)
 
 
 class FleetShape(Shape):

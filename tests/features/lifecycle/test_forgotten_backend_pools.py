@@ -1,11 +1,7 @@
 """Drains of VMs whose backend pool the spec no longer names, in a fleet without ``update``."""
 
-from typing import Any
-
 import pytest
 
-from providers.errors import Transient
-from providers.middleware import Middleware
 from providers.simulated.world.scenario import ExtensionFault
 from tests.harness.running_fleet import RunningFleet, template
 
@@ -16,7 +12,6 @@ def _change_backend_pool(web: RunningFleet, replicas: int) -> None:
     edited = template()
     edited["network"]["loadBalancerBackendPools"][0] += "2"
     web.edit(replicas=replicas, template=edited)
-    web.new_process()
     web.run(30)
 
 
@@ -47,24 +42,8 @@ def test_former_backend_pool_is_restored() -> None:
     assert len(web.serving) == 3
 
 
-class _UnreadableNics(Middleware):
-    async def backend_pools_of(self, *_arguments: Any) -> Any:
-        raise Transient("InternalServerError", "")
-
-
-def test_drain_waits_for_unread_nics() -> None:
-    """A VM whose backend pools are unknown is kept until its NICs can be read."""
-    web = RunningFleet(drain={"timeoutMinutes": 10})
-    working, web.provider = web.provider, _UnreadableNics(web.provider)
-    _change_backend_pool(web, 2)
-    assert web.sent("drain", "delete") == []
-    web.provider = working
-    web.run(30)
-    assert [request.kind for request in web.sent("drain", "delete")] == ["drain", "delete"]
-
-
 def test_removed_extension_is_not_awaited() -> None:
-    """In a fleet with drains, no VM waits for an extension that has left the spec."""
+    """What is remembered for drains keeps no VM waiting for an extension that has left the spec."""
     web = RunningFleet(drain={"timeoutMinutes": 10}, template=template(health=None))
     web.scenario(extensions=(ExtensionFault(times=1),))
     web.edit(replicas=4, template=template())
