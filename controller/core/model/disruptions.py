@@ -99,6 +99,7 @@ class PoolRollout:
         fleet: The label of the pool's fleet.
         pause: Such as ``paused by ana: errors``; empty unless a known person has paused it.
         expected_end: When it will probably end; None if that is unknown.
+        starts_by_itself: It waits for its turn, which comes without a person.
     """
 
     pool: str
@@ -123,6 +124,7 @@ class PoolRollout:
     fleet: str = ""
     pause: str = ""
     expected_end: datetime | None = None
+    starts_by_itself: bool = False
 
     @property
     def is_rolled_back(self) -> bool:

@@ -245,6 +245,7 @@ def _rollout(
         is_stuck = is_failure and pool.wanted.desired > 0
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
+        found = replace(found, starts_by_itself=waits.passes or waits.until is not None)
         return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
     return _in_steps(found, context, pool, progress, draft)
 

@@ -76,7 +76,8 @@ def replaced_later(plan: Plan) -> set[str]:
     """Return the VMs whose replacement waits only for a time, or for other fleets that go on."""
     no_ends = {None, *next_attempts(plan)}
     protected = {blocked.instance for blocked in plan.obstacles if blocked.reason in LASTING}
-    given_up, queued = left_to_rollout(plan).difference(protected), _queued_pools(plan)
+    given_up = left_to_rollout(plan).difference(protected)
+    queued = {rollout.pool for rollout in plan.rollouts if rollout.starts_by_itself}
 
     def is_replaced_later(work: Disruption) -> bool:
         if work.instance in given_up and work.pool in queued:

@@ -265,3 +265,20 @@ def test_dead_worker_awaits_its_wave() -> None:
         ("prod-000003", "IdleUnknown")
     ]
     assert {found.type: found.status for found in report.status.conditions}["Stalled"] == "False"
+
+
+def test_dead_worker_behind_paused_wave() -> None:
+    """A scale-in that a given-up worker blocks is stalled while the earlier wave needs a person."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    world = ManyFleets(DEV_FIRST, DEV_AND_PROD, replicas=4, repair=repair)
+    world.region.make_unhealthy("prod-000003")
+    world.until(lambda: any(work.needs_person for work in world.reports["prod"].plan.disruptions))
+    world.edit("dev", "prod", template=template(NEW))
+    drain = {"hooks": ["runner"], "timeoutMinutes": 30}
+    world.edit("prod", replicas=3, scaleIn={"idleFirst": "jobs"}, drain=drain)
+    world.run(2)
+    world.command("dev", "pause")
+    world.skip(hours=48)
+    world.run(5)
+    conditions = world.reports["prod"].status.conditions
+    assert {found.type: found.status for found in conditions}["Stalled"] == "True"
