@@ -161,6 +161,8 @@ def _earlier(
 
 def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked | None:
     fleet, now = context.fleet, context.now
+    if fleet.is_frozen:
+        return Blocked(Prevented.WAVE, "it starts when its spec is accepted")
     if all(one.pause for one in waiting.values()):
         return Blocked(Prevented.PAUSED, "it is paused")
     if all(is_switched_off(context, one) for one in fleet.pools if one.name in waiting):

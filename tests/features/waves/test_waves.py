@@ -22,6 +22,7 @@ from providers.simulated.world.scenario import BadTemplate
 from tests.harness.builders import NOW
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, quick, template
+from tests.harness.scaling_fleet import autoscale
 from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
@@ -282,3 +283,15 @@ def test_dead_worker_behind_paused_wave() -> None:
     world.run(5)
     conditions = world.reports["prod"].status.conditions
     assert {found.type: found.status for found in conditions}["Stalled"] == "True"
+
+
+def test_frozen_fleet_takes_no_turn() -> None:
+    """A frozen fleet that grows cannot roll out, so it keeps no other fleet from doing so."""
+    world = ManyFleets(Policy((), 1), DEV_AND_PROD)
+    for least in (2, 3, 4):
+        world.edit("dev", template=template(NEW), replicas=None, autoscale=autoscale(least))
+        world.fleets["dev"] = replace(world.fleets["dev"], is_frozen=True)
+        world.run(8)
+        assert len(world.images("dev")) == least
+    world.edit("prod", template=template(NEW))
+    world.converge("prod")
