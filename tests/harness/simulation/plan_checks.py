@@ -101,17 +101,21 @@ def _records_decide(observed: Observed, plan: Plan) -> bool:
     marked = (one for one in plan.disruptions if one.stage is not Stage.PENDING)
     return any(
         one.instance not in plan.replacing or one.action is not Action.REPLACE for one in marked
-    ) or any(_is_substitute(observed, one) for one in _victims(observed, plan))
+    ) or any(_is_substitute(observed, plan, one) for one in _victims(observed, plan))
 
 
-def _is_substitute(observed: Observed, member: Member) -> bool:
-    """Whether a VM was created for a place that its original or an earlier successor has, so that a scale-in deletes it first."""
-    original = member.instance.tags.get(REPLACES)
-    return original is not None and any(
-        vm.name == original
-        or (vm.instance.tags.get(REPLACES) == original and vm.name < member.name)
-        for vm in observed.owned
+def _is_substitute(observed: Observed, plan: Plan, member: Member) -> bool:
+    """Whether a scale-in deletes a VM first: its original has stayed, or an earlier successor has and such VMs are the whole surplus."""
+    originals = {vm.name: vm.instance.tags.get(REPLACES) for vm in observed.owned}
+    if originals.get(member.name) in originals:
+        return True
+    counted = {vm.name for vm in observed.owned if _phase(observed, vm) is not Phase.DELETING}
+    counted.difference_update(plan.replacing)
+    places = {name: originals[name] or name for name in counted}
+    is_second = any(
+        name < member.name and place == places.get(member.name) for name, place in places.items()
     )
+    return is_second and len(set(places.values())) <= plan.desired
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
@@ -226,7 +230,7 @@ def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
         one.name
         for one in observed.owned
         if one.name in scaled and _phase(observed, one) is Phase.RUNNING
-        if not _is_substitute(observed, one)
+        if not _is_substitute(observed, plan, one)
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
     # A failed VM that goes into quarantine leaves its pool with this plan, too.
