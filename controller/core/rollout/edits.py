@@ -178,11 +178,12 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
 
 
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
-    """Return the serial number below which VMs can have a template that no rollout has given them."""
+    """Return the serial number below which VMs can have a template or size that no rollout has given them."""
     own = (member for member in members.active(context, pool) if not member.adopted)
     # The rollout of an edit is for all VMs, also for those that it had to skip.
     was_for_all = progress.state is State.DONE and progress.good != progress.target
-    if was_for_all or not any(member.template is None for member in own):
+    is_untried = progress.is_untried or members.is_good_untried(context, pool, progress)
+    if was_for_all or not (is_untried or any(member.template is None for member in own)):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before
 

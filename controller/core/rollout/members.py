@@ -277,12 +277,14 @@ def has_served(context: PlanningContext, pool: Pool, version: Pool | PoolVersion
 
 
 def is_good_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether the template to return to only stands in for a proven one: VMs from before it remain, and none serves with it."""
+    """Whether the template and sizes to return to only stand in for proven ones: older VMs remain, and none serves with them."""
     good = good_version(context, progress) if progress.before else None
     if good is None:
         return False
     older = (vm for vm in active(context, pool) if (serial_of(vm.name) or 0) < progress.before)
-    predates = any(vm.template is None and is_outdated(good, vm) for vm in older)
+    predates = any(
+        is_outdated(good, vm) for vm in older if vm.template is None or not has_size(good, vm)
+    )
     return predates and not has_served(context, pool, good)
 
 

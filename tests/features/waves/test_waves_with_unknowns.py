@@ -301,3 +301,25 @@ def test_reverted_edit_proves_no_template(is_begun: bool) -> None:
     assert "`rollout restart` would try: dev" in world.waits("prod")
     world.command("dev", "restart")
     world.until(lambda: world.images("prod") == [NEW])
+
+
+@pytest.mark.parametrize("is_begun", [False, True])
+@pytest.mark.parametrize("edit", [{"template": template(NEW)}, {"sizes": ["Standard_D8s_v5"]}])
+def test_reverted_edit_proves_no_sizes(edit: dict[str, object], is_begun: bool) -> None:
+    """Sizes that came together with ``update`` reach no later wave untried, also if a further edit is reverted."""
+    world, larger = ManyFleets(DEV_FIRST, ENVS), ["Standard_D4s_v5"]
+    world.edit("dev", update=None)
+    world.run(2)
+    world.edit("dev", "prod", sizes=larger, update=quick(0))
+    world.run(2)
+    if not is_begun:
+        world.command("dev", "pause")
+    world.edit("dev", **edit)
+    world.run(1)
+    world.edit("dev", template=template(OLD), sizes=larger)
+    world.command("dev", "resume")
+    world.run(12)
+    assert "prod" not in world.started
+    assert "`rollout restart` would try: dev" in world.waits("prod")
+    world.command("dev", "restart")
+    world.until(lambda: world.state("prod") == "Done")
