@@ -89,8 +89,13 @@ def is_current(answer: HookAnswer | None, observed_at: datetime) -> bool:
     return answer is not None and answer.observed_at == observed_at
 
 
-def cancel_wait(fleet: Fleet, call: HookCall, answer: HookAnswer | None) -> Blocked | None:
-    """Return that a hook has not put a VM back into service. It has as long for that as a new VM has to become available."""
+def cancel_wait(
+    fleet: Fleet, call: HookCall, answer: HookAnswer | None, since: datetime | None = None
+) -> Blocked | None:
+    """Return that a hook has not put a VM back into service. It has as long for that as a new VM has to become available.
+
+    ``since`` is when that time began, if the scale set records it.
+    """
     words = describe(call, answer)
     if answer is None:
         return Blocked(Prevented.DRAINING, words)
@@ -98,7 +103,7 @@ def cancel_wait(fleet: Fleet, call: HookCall, answer: HookAnswer | None) -> Bloc
         return None
     if answer.result is not HookResult.PENDING:
         return Blocked(Prevented.DRAIN_STUCK, words)
-    waited = answer.at - (answer.not_done_since or answer.at)
+    waited = answer.at - min(since or answer.at, answer.not_done_since or answer.at)
     if waited >= timedelta(minutes=fleet.update.progress_deadline_minutes):
         return Blocked(Prevented.DRAIN_STUCK, f"undoing the drain is overdue: {words}")
     return Blocked(Prevented.DRAINING, words)

@@ -19,6 +19,7 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import number_of
 from controller.core.model.tags import created_from
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.scaling.idle_workers import after_drain
@@ -212,13 +213,14 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
     )
     if calls and is_off(member.instance, context.now):
         return DrainState(Blocked(Prevented.SWITCHED_OFF, "its drain is undone when it runs again"))
+    since = dict(read_pace(context.observed).cancelling).get(number_of(member))
     for call in calls:
         answer = hook_answers.last_answer(context.memory, call)
         is_undefined = answer is not None and answer.result is HookResult.UNDEFINED
         # A hook that neither the spec nor the config file has any more cannot be waited for.
         if is_undefined and call.hook not in drain_hooks.of_spec(context):
             continue
-        if waits := hook_answers.cancel_wait(context.fleet, call, answer):
+        if waits := hook_answers.cancel_wait(context.fleet, call, answer, since):
             return DrainState(waits, calls=calls)
     return _allowing_traffic(context, member)
 

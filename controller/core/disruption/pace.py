@@ -9,6 +9,7 @@ ended in a period. Entries such as ``=41`` name VMs that served after their drai
 ``%41:hu2w1`` is like ``?``, for an unhealthy VM that also shows a failed operation or extension.
 The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM. Those with ``@`` are ``drain_hooks``.
 ``&`` says that the drains may have changed backend pools. Entries such as ``+41:hu2w1`` say when a drain was undone.
+Entries such as ``<41:hu2w1`` say since when a hook has not finished putting a VM back into service.
 """
 
 from __future__ import annotations
@@ -44,6 +45,7 @@ _CLOSED = re.compile(r"=(\d{1,8})")
 _SENDER = re.compile(r">([0-9a-f]{6})")
 _HOOK = re.compile(r"@([A-Za-z0-9_-]{1,63}(?::[\w.,-]+)?)")
 _UNDRAINED = re.compile(rf"\+(\d{{1,8}}):({tag_values.TIME})")
+_CANCELLING = re.compile(rf"<(\d{{1,8}}):({tag_values.TIME})")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -67,6 +69,7 @@ class Pace:
         drain_hooks: The hooks that have drained VMs which are not back in service.
         may_have_stopped_traffic: The backend pools could be read since the first of these VMs was drained.
         undrained: When VMs got their connections back, while ``late_stops`` watches them.
+        cancelling: Since when hooks have not answered ``Cancel`` as done.
     """
 
     periods: _Periods = ()
@@ -82,6 +85,7 @@ class Pace:
     drain_hooks: tuple[str, ...] = ()
     may_have_stopped_traffic: bool = False
     undrained: tuple[tuple[int, datetime], ...] = ()
+    cancelling: tuple[tuple[int, datetime], ...] = ()
 
     @property
     def count(self) -> int:
@@ -108,7 +112,9 @@ class Pace:
         times = (*entries, *refusal, *down, *noticed, *zones, *unknown)
         traffic = ["&"] if self.may_have_stopped_traffic else []
         undrained = (
-            f"+{serial}:{tag_values.format_time(since)}" for serial, since in self.undrained
+            f"{sign}{serial}:{tag_values.format_time(since)}"
+            for sign, stored in (("+", self.undrained), ("<", self.cancelling))
+            for serial, since in stored
         )
         return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic, *undrained))
 
@@ -137,7 +143,9 @@ class Pace:
 
 def is_dispensable(value: str) -> bool:
     """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and drains."""
-    return all(entry.startswith(("~", "=", "#", ">", "@", "&", "+")) for entry in value.split())
+    return all(
+        entry.startswith(("~", "=", "#", ">", "@", "&", "+", "<")) for entry in value.split()
+    )
 
 
 def _with_more(periods: _Periods, number: int, now: datetime) -> _Periods:
@@ -163,9 +171,9 @@ def read_pace(observed: Observed) -> Pace:
         return Pace()
     refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
     refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
-    down, unhealthy, unknown, undrained = (
+    down, unhealthy, unknown, undrained, cancelling = (
         tuple((int(serial), since) for serial, since in _times(pattern, entries, now))
-        for pattern in (_NOT_SERVING, _UNHEALTHY, _UNKNOWN, _UNDRAINED)
+        for pattern in (_NOT_SERVING, _UNHEALTHY, _UNKNOWN, _UNDRAINED, _CANCELLING)
     )
     periods, noticed = (_last_hour(one, entries, now) for one in (_PERIOD, _NOTICED))
     recovered = _times(_RECOVERED, entries, now)
@@ -176,7 +184,9 @@ def read_pace(observed: Observed) -> Pace:
     # In a fleet that was suspended meanwhile, a person is the more likely cause of a VM without connections.
     undrained = tuple((serial, since) for serial, since in undrained if now - since < _DAY)
     times = (periods, refused_at, down, noticed, recovered, unknown)
-    return Pace(*times, closed, streaks, unhealthy, sender, hooks, "&" in entries, undrained)
+    return Pace(
+        *times, closed, streaks, unhealthy, sender, hooks, "&" in entries, undrained, cancelling
+    )
 
 
 def sender_of(fleet: Fleet) -> str:

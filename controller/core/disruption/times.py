@@ -6,8 +6,17 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context.hook_answers import last_answer
 from controller.core.context.memory_updates import hooks_act_since
-from controller.core.disruption import causes, drain_hooks, hung, late_stops, progress, rebalance
+from controller.core.disruption import (
+    causes,
+    drain,
+    drain_hooks,
+    hung,
+    late_stops,
+    progress,
+    rebalance,
+)
 from controller.core.disruption.candidate import begun, present_records
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
@@ -52,6 +61,7 @@ def new_tag_value(
         drain_hooks=tuple(drain_hooks.entries_after(context, records)),
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
         undrained=late_stops.watched_after(context, records),
+        cancelling=_cancelling(context, records, dict(before.cancelling)),
     )
     if given_up := _moves_given_up(context, records):
         pace = pace.without_marked(given_up)
@@ -97,7 +107,9 @@ def _moves_given_up(context: PlanningContext, records: Sequence[DisruptionRecord
 
 
 def fitting(pace: Pace) -> Pace:
-    """Leave out watched VMs, drained ones and then the shortest streaks, so that the value needs no more tags than are kept free."""
+    """Leave out times of hooks, watched VMs, drained ones and then the shortest streaks, until the value fits the tags kept free."""
+    while pace.cancelling and len(tag_values.split(pace.text)) > _MAX_PARTS:
+        pace = replace(pace, cancelling=pace.cancelling[:-1])
     while pace.undrained and len(tag_values.split(pace.text)) > _MAX_PARTS:
         pace = replace(pace, undrained=pace.undrained[:-1])
     while (pace.served_closed or pace.streaks) and len(tag_values.split(pace.text)) > _MAX_PARTS:
@@ -165,6 +177,21 @@ def _unknown(
         is_news = context.memory.is_first_pass and not is_ordinary_start(context, member)
         if serial in stored or is_news or found.is_overdue(context.now):
             times.append((stored.get(serial) or tag_values.next_minute(found.since), serial))
+    return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+
+
+def _cancelling(
+    context: PlanningContext, records: Sequence[DisruptionRecord], stored: Mapping[int, datetime]
+) -> tuple[tuple[int, datetime], ...]:
+    """Return since when VMs wait for hooks to put them back, so that single passes see when that is overdue."""
+    restoring = {record.key for record in records if record.restoring}
+    members = (vm for vm in context.by_phase.active if key_of(vm) in restoring) if restoring else ()
+    times: list[tuple[datetime, int]] = []
+    for member in members:
+        calls, serial = drain.restoring(context, member).calls, number_of(member)
+        was_asked = any(last_answer(context.memory, call) for call in calls)
+        if calls and (serial in stored or (was_asked and context.memory.is_first_pass)):
+            times.append((stored.get(serial) or tag_values.next_minute(context.now), serial))
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
 
 

@@ -418,6 +418,32 @@ def test_pending_cancel_has_a_deadline() -> None:
     assert vm(1) in web.serving
 
 
+def _single_passes(web: RunningFleet, minutes: int) -> None:
+    for _ in range(minutes // 5):
+        web.skip(5)
+        web.new_process()
+        web.one_pass()
+
+
+@pytest.mark.parametrize("was_off", [False, True])
+def test_single_passes_time_a_pending_cancel(was_off: bool) -> None:
+    """Single passes report a Cancel that has been pending for the progress deadline since its VM last began to run."""
+    web = _with_pending_cancel()
+    if was_off:
+        _single_passes(web, 15)
+        web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+        _single_passes(web, 30)
+        web.by_hand(vm(1), PowerOperation.START)
+    _single_passes(web, 20)
+    assert not web.stalled
+    _single_passes(web, 20)
+    assert web.stalled == "DrainStuck"
+    web.hooks.scripts["node"] = HookResult.DONE
+    _single_passes(web, 10)
+    assert vm(1) in web.serving
+    assert "<" not in web.tags.get(tags.DISRUPTIONS, "")
+
+
 def test_request_inherits_a_recorded_drain() -> None:
     """A person replaces a VM whose drain a scale-in has only recorded. It serves again while the other VM is replaced first."""
     drain = {"timeoutMinutes": 1, "hooks": ["node"]}
