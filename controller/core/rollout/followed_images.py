@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 MAX_ENTRIES = 6
 """How many versions of an image are recorded with each result."""
+_MAX_IN_USE = 3
+"""How many of the proven ones are kept because VMs still have them. Later waves need the other places."""
 
 
 def after_versions(
@@ -273,7 +275,7 @@ def new_tag_value(context: PlanningContext, progress: Mapping[str, Progress]) ->
     return image_history.format_history(
         entry
         for pools in by_image.values()
-        for entry in _trimmed(context, _with_results(context, pools, progress))
+        for entry in _trimmed(context, pools, _with_results(context, pools, progress))
     )
 
 
@@ -319,8 +321,13 @@ def _is_settled(context: PlanningContext, pool: Pool, progress: Progress) -> boo
     return members.has_no_place(context, pool, progress) and not is_waiting
 
 
-def _trimmed(context: PlanningContext, entries: Sequence[Entry]) -> list[Entry]:
-    """Leave out old results. Later waves need a proven version whose bake time is over."""
+def _trimmed(
+    context: PlanningContext, pools: Sequence[Pool], entries: Sequence[Entry]
+) -> list[Entry]:
+    """Leave out old results. Later waves need a proven version whose bake time is over.
+
+    A VM that has missed rollouts is only replaced if its version is on record.
+    """
     waves = context.observed.waves
     bake = (
         waves.policy.bake_of(waves.policy.wave_of(context.fleet.labels)) if waves else timedelta()
@@ -331,7 +338,11 @@ def _trimmed(context: PlanningContext, entries: Sequence[Entry]) -> list[Entry]:
     )
     dropped = failed[:-MAX_ENTRIES]
     if len(proven) > MAX_ENTRIES:
-        dropped.append(proven[0] if proven[1].at + bake <= context.now else proven[-2])
+        vms = (vm for pool in pools for vm in members.with_untagged(context, pool))
+        in_use = {vm.instance.image_version for vm in vms}
+        kept = [one for one in proven[:-1] if one.version in in_use][:_MAX_IN_USE]
+        others = [one for one in proven if one not in kept]
+        dropped.append(others[0] if others[1].at + bake <= context.now else others[-2])
     return [one for one in entries if one not in dropped]
 
 

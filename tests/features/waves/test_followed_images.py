@@ -550,3 +550,18 @@ def test_growth_after_deleted_version_ends() -> None:
     web.run(30)
     assert not web.sent("delete")
     assert web.images == {V1: 2, first: 1}
+
+
+def test_vm_held_through_many_versions() -> None:
+    """A VM that was held through seven versions and an edit gets the latest version, although only six are on record."""
+    web, _ = _web(minAgeDays=0)
+    web.hold(vm(1))
+    for number in range(1, 8):
+        web.region.publish_image(f"30.0.{number}")
+        web.settle("Done")
+    web.edit(template=template("latest", userData={"inline": "edited"}))
+    web.run(30)
+    assert len(web.tags["evenkeel-images"].split()) == 6
+    web.hold(vm(1), value=None)
+    web.converge()
+    assert web.images == {"30.0.7": 2}
