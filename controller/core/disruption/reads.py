@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
+from controller.core.disruption.backend_pool_tag import recorded_pools
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
@@ -25,7 +26,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.observed import Member, Memory, Observed, PoolsByFingerprint
+    from controller.core.model.observed import Member, Memory, Observed
     from controller.spec.values import Fleet
     from providers.base import Document
 
@@ -97,26 +98,7 @@ def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
     return frozenset(member.name for member in backends_to_read(fleet, observed))
 
 
-def backend_pools_in_use(
-    fleet: Fleet, observed: Observed, before: PoolsByFingerprint
-) -> PoolsByFingerprint:
-    """Return the backend pools of the known templates, and of those from ``before`` that a VM has or may have."""
-    found = {
-        fingerprint: backend_pools_in(known)
-        for known in versions.known_templates(fleet, observed)
-        for fingerprint in (known.fingerprint, known.exact_fingerprint, *known.earlier_fingerprints)
-    }
-    former = {key: pools for key, pools in before if key not in found}
-    used = {member.fingerprint for member in observed.managed} if former else set()
-    # A VM with an unknown fingerprint may be in any former backend pool, so none is forgotten while it exists.
-    if used <= {*found, *former}:
-        former = {key: pools for key, pools in former.items() if key in used}
-    return (*found.items(), *former.items())
-
-
-def backend_pools_to_read(
-    fleet: Fleet, observed: Observed, before: PoolsByFingerprint = ()
-) -> tuple[str, ...]:
+def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all that are in use, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
     is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
@@ -126,8 +108,11 @@ def backend_pools_to_read(
     # A command drains a VM also if the spec has no ``drain``.
     if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
-    in_use = backend_pools_in_use(fleet, observed, before)
-    return tuple({pool.lower(): pool for _, pools in in_use for pool in pools}.values())
+    in_use = (
+        *(recorded_pools(fleet, member) for member in observed.owned),
+        *map(backend_pools_in, versions.known_templates(fleet, observed)),
+    )
+    return tuple({pool.lower(): pool for pools in in_use for pool in pools}.values())
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from providers.slots import SlotResource
 
 
-PoolsByFingerprint = tuple[tuple[str, tuple[str, ...]], ...]
 _Result = TypeVar("_Result")
 
 MAX_SERIAL = 99_999_999
@@ -256,7 +255,6 @@ class Memory:
         failed_requests: Operations and changes of backend pools that were not made.
         versions: Templates and sizes that the pools have or had; None before the store has been read.
         stored_versions: Digests of those that are in the store.
-        backend_pools: The ids of the backend pools of each template that the spec has, or that a VM may still have.
         versions_read_at: When the store was last read.
         store_error: Why the store could not be read or written then; empty if it could.
         images: Whether each image exists, and when that was read.
@@ -321,7 +319,6 @@ class Memory:
     pause: str = ""
     set_up: frozenset[tuple[str, datetime | None]] = field(default=frozenset(), compare=False)
     deleted_created_at: tuple[tuple[str, datetime], ...] = field(default=(), compare=False)
-    backend_pools: PoolsByFingerprint = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -386,7 +383,7 @@ class Observed:
         same_name: Scale sets of fleets with this name that no spec names. A daemon reads them before it creates one.
         versions: Templates and sizes that the pools have or had, for rollbacks and changes in place.
         versions_error: Why stored ones that the scale set refers to could not be read; empty if they could.
-        backend_pools: Backend pools of the templates by id in lower case. They are read only while VMs are marked.
+        backend_pools: Backend pools of the templates and VMs by id in lower case. They are read only while VMs are marked.
         maybe_drained: VMs that a hook may have drained, if the records of that were lost with the tags.
         missing_images: Images in use that no longer exist.
         slots: The disks, snapshots and NICs of each slot without a VM, by its key. Other slots are not read.

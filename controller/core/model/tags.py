@@ -67,6 +67,7 @@ SLOTS = "evenkeel-slots"
 SLOT_DISKS = "evenkeel-slot-disks"
 SLOT_NETWORK = "evenkeel-slot-network"
 NAT_RULES = "evenkeel-nat-rules"
+BACKEND_POOLS = "evenkeel-backend-pools"
 REPLICAS = "evenkeel-replicas"
 WARM = "evenkeel-warm"
 GONE = "evenkeel-gone"
@@ -128,7 +129,7 @@ def vm_prefix(fleet: Fleet, set_tags: Mapping[str, str]) -> str:
 
 
 def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
-    """All tags of a new VM: those of the spec, overridden by Evenkeel's own."""
+    """The tags of a new VM: those of the spec, overridden by Evenkeel's own."""
     place = step.zone if step.zone is not None else str(step.fault_domain)
     own = {
         OWNER: owner_mark(fleet.ref),

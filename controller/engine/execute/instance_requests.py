@@ -7,6 +7,7 @@ from copy import deepcopy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from controller.core.disruption import backend_pool_tag
 from controller.core.lifecycle.windows_host_names import windows_computer_name
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import member_tags
@@ -43,7 +44,7 @@ def instance_request(
         fault_domain=step.fault_domain,
         size=step.size,
         priority=step.priority,
-        tags=member_tags(fleet, pool, step),
+        tags=member_tags(fleet, pool, step) | backend_pool_tag.new_tag(fleet, pool.template),
         document=attaching(fleet, pool.template, step, document),
         eviction_policy=str(spot.eviction_policy) if spot else None,
         max_price=spot.max_price if spot else None,

@@ -24,11 +24,8 @@ async def read_backend_pools(
     context: PassContext, observation: FleetObservation
 ) -> FleetObservation:
     """Add to an observation to which VMs the load balancers send connections, if any VM is or may be drained."""
-    fleet, observed, memory = observation.fleet, observation.observed, observation.memory
-    in_use = reads.backend_pools_in_use(fleet, observed, memory.backend_pools)
-    if in_use != memory.backend_pools:
-        observation = replace(observation, memory=replace(memory, backend_pools=in_use))
-    ids = reads.backend_pools_to_read(fleet, observed, in_use)
+    fleet, observed = observation.fleet, observation.observed
+    ids = reads.backend_pools_to_read(fleet, observed)
     pools = {
         pool.lower(): await _read_backend_pool(fleet, context.provider, observed, pool)
         for pool in ids

@@ -2,8 +2,11 @@
 
 import pytest
 
+from controller.core.model import tags
+from providers.operations import TagChange
 from providers.simulated.world.scenario import ExtensionFault
-from tests.harness.running_fleet import RunningFleet, template
+from tests.harness.builders import SUBSCRIPTION
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, template
 
 pytestmark = pytest.mark.slow
 
@@ -12,6 +15,7 @@ def _change_backend_pool(web: RunningFleet, replicas: int) -> None:
     edited = template()
     edited["network"]["loadBalancerBackendPools"][0] += "2"
     web.edit(replicas=replicas, template=edited)
+    web.new_process()
     web.run(30)
 
 
@@ -42,8 +46,31 @@ def test_former_backend_pool_is_restored() -> None:
     assert len(web.serving) == 3
 
 
+def test_one_of_two_pools_is_removed() -> None:
+    """A VM is drained in both its backend pools after the one in another subscription has left the spec."""
+    in_both = template()
+    ids = in_both["network"]["loadBalancerBackendPools"]
+    ids.append(ids[0].replace(SUBSCRIPTION, SUBSCRIPTION.replace("0", "a")))
+    web = RunningFleet(drain={"timeoutMinutes": 10}, template=in_both)
+    web.edit(OLD, replicas=2)
+    web.new_process()
+    web.until(lambda: web.sent("drain"))
+    assert set(web.vms[web.names("drain")[0]].down_in) == set(map(str.lower, ids))
+
+
+@pytest.mark.parametrize("value", ["", "shop/web", "../../web", "web-rg/shop?x=1/web"])
+def test_damaged_tag_names_no_pool(value: str) -> None:
+    """A tag that is no list of backend pools is ignored, and the VM is drained in those of the spec."""
+    web = RunningFleet(drain={"timeoutMinutes": 10})
+    for name in web.vms:
+        web.by_hand(name, TagChange({tags.BACKEND_POOLS: value}))
+    web.edit(NEW, replicas=2)
+    web.until(lambda: web.sent("drain"))
+    assert len(web.last.observed.backend_pools) == 1
+
+
 def test_removed_extension_is_not_awaited() -> None:
-    """What is remembered for drains keeps no VM waiting for an extension that has left the spec."""
+    """In a fleet with drains, no VM waits for an extension that has left the spec."""
     web = RunningFleet(drain={"timeoutMinutes": 10}, template=template(health=None))
     web.scenario(extensions=(ExtensionFault(times=1),))
     web.edit(replicas=4, template=template())
