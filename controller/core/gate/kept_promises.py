@@ -316,7 +316,7 @@ def earlier_sizes(
     """Return the sizes to store after the deletions of a plan, so that a lower count can still get its moves.
 
     A vacancy needs them because the count may fall before it is filled, or a successor may stay beside its VM and use up
-    the count.
+    the count. So may the substitute of another VM, when a broken one is deleted.
     """
     fleet, by_phase = context.fleet, context.by_phase
     stored, found = _stored_sizes(context), Counter[str]()
@@ -333,7 +333,9 @@ def earlier_sizes(
         before = len(own) + len(outside) - doubles
         after = len(left) - len(find_doubles(context, [vm for vm in own if vm.name not in gone]))
         lacks_places = _without_places(context, left, pool) is not None
-        if any(name == part.name for name, _ in vacated for part in group):
+        has_vacancy = any(name == part.name for name, _ in vacated for part in group)
+        substitute_fills_gap = after < wanted <= min(before, len(left))
+        if has_vacancy or (lacks_places and substitute_fills_gap):
             found[pool.name] = wanted + doubles
         if lacks_places and after <= wanted < before and not is_scale_in_unapproved(context):
             found[pool.name] = before

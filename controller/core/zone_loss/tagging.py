@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphans import all_members_present
+from controller.core.gate.kept_promises import earlier_sizes
 from controller.core.gate.proposal import WORK
 from controller.core.lifecycle import tag_copies
 from controller.core.model.reasons import REPLACEMENTS, Reason
@@ -50,6 +51,9 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     # A list that lacks VMs shows room that the pool does not have.
     is_known = context.memory.all_known_below is not None
     if not (is_known or all_members_present(context.fleet, context.observed)):
+        return
+    # After a move that a promise is owed, the substitute must be the VM that goes, not its original.
+    if earlier_sizes(context, draft.deleted, Counter()):
         return
     busy = {one.name for one in draft.deleted}
     busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}

@@ -790,6 +790,20 @@ def _silence_beside_substitute(web: RunningFleet, pool: str) -> str:
     return needed
 
 
+@pytest.mark.parametrize("is_quorum", [True, False])
+def test_substitute_leaves_no_zone_empty(*, is_quorum: bool) -> None:
+    """If a leftover substitute takes the place of a dead VM that its zone needs, that zone gets a VM again."""
+    web = (RunningFleet if is_quorum else _WithSpare)(**pools(a=4), update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    needed = _silence_beside_substitute(web, "a")
+    web.edit(**pools(a=3) | {"quorum": {}} if is_quorum else pools(a=2) | {"spare": "Zone"})
+    web.ask(needed)
+    web.by_hand(needed, PowerOperation.DEALLOCATE)
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    assert web.names("delete") == [needed, vm(4)]
+
+
 def test_serving_substitute_leaves_surge_for_move() -> None:
     """A silent VM that ``spare: Zone`` needs is replaced if the surge has room beside a leftover substitute that serves."""
     web = _WithSpare(**pools(a=4), update=quick(maxSurge=2, maxUnavailable=1))
