@@ -216,6 +216,7 @@ class DisruptionChecker(InvariantChecker):
             set_tags=set_tags,
             roles=roles_of(vms.values(), set_tags),
             old_vms={vm.name: self._serves(vm) for vm in old},
+            has_old_set=old_ref(ref).id.lower() in world.region.world.sets,
         )
         if world.options.traits.waves and ref == world.refs[0]:
             self._note_untried_images(now)

@@ -47,6 +47,7 @@ class Moment:
         set_tags: The tags of the scale set.
         roles: The VMs that are warm or in quarantine, with what their entry says besides the serial number.
         old_vms: The VMs of a migration's old set that are not deallocated, and whether each serves.
+        has_old_set: Whether that set exists.
     """
 
     at: float
@@ -59,6 +60,7 @@ class Moment:
     set_tags: Mapping[str, str]
     roles: Mapping[str, str]
     old_vms: Mapping[str, bool]
+    has_old_set: bool
 
     @property
     def serving(self) -> frozenset[str]:
@@ -220,7 +222,7 @@ def with_fewest_vms(fleet: Fleet, moments: Sequence[Moment]) -> Fleet:
 def _not_yet_migrated(fleet: Fleet, moment: Moment) -> int:
     """Count the VMs that a fleet does not get while its migration cannot begin, because the old set is missing."""
     kept = fleet.migration and re.fullmatch(r"=(\d+)", moment.set_tags.get(tags.MIGRATION, ""))
-    return max(0, fleet.replicas - int(kept[1])) if kept else 0
+    return max(0, fleet.replicas - int(kept[1])) if kept and not moment.has_old_set else 0
 
 
 def _left_by_demand(fleet: Fleet, moment: Moment) -> int:
