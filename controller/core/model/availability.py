@@ -319,12 +319,15 @@ def _is_evicted(instance: Instance) -> bool:
     return is_spot and policy != "Delete" and not is_being_stopped(instance)
 
 
+def is_past_creation_timeout(instance: Instance, now: datetime) -> bool:
+    """Whether the creation of a VM should have ended by now; False if its age is unknown."""
+    return instance.created_at is not None and now - instance.created_at > CREATION_TIMEOUT
+
+
 def _is_hung(instance: Instance, now: datetime) -> bool:
-    """Whether a creation exceeds its timeout. VMs that run or have run, or whose age is unknown, never count as hung."""
-    created = instance.created_at
-    too_long = created is not None and now - created > CREATION_TIMEOUT
+    """Whether a creation exceeds its timeout. VMs that run or have run never count as hung."""
     has_run = instance.power_state is PowerState.RUNNING or _is_long_kept(instance, now)
-    return too_long and not has_run
+    return is_past_creation_timeout(instance, now) and not has_run
 
 
 def _is_long_kept(instance: Instance, now: datetime) -> bool:

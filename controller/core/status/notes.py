@@ -10,7 +10,13 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.remaining import is_replaced
 from controller.core.lifecycle import drift, extensions
-from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify, is_being_stopped
+from controller.core.model.availability import (
+    CREATION_TIMEOUT,
+    Phase,
+    classify,
+    is_being_stopped,
+    is_past_creation_timeout,
+)
 from controller.core.model.fleet_intent import desired_vms
 from controller.core.model.phrases import counted, some
 from controller.core.model.reasons import Prevented, Reason
@@ -35,7 +41,6 @@ from providers.base import PowerState, Priority
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
-    from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -205,7 +210,7 @@ def _in_progress(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     creating = context.by_phase.creating
     if creating:
         yield f"{_vms(len(creating))} {_is(creating)} being created"
-    slow = [member.name for member in creating if _is_slow(member, context.now)]
+    slow = [vm.name for vm in creating if is_past_creation_timeout(vm.instance, context.now)]
     if slow:
         verb = "has" if len(slow) == 1 else "have"
         yield (
@@ -217,11 +222,6 @@ def _in_progress(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         yield f"{_vms(len(deleting))} {_is(deleting)} being deleted"
     if draft.installing:
         yield f"extensions are being installed on {_vms(len(draft.installing))}"
-
-
-def _is_slow(member: Member, now: datetime) -> bool:
-    created = member.instance.created_at
-    return created is not None and now - created > CREATION_TIMEOUT
 
 
 def _slots(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:

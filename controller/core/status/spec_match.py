@@ -20,6 +20,7 @@ from controller.core.model.availability import (
     Phase,
     classify,
     is_being_stopped,
+    is_past_creation_timeout,
 )
 from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
@@ -161,6 +162,7 @@ def find_mismatches(
         *_unadmitted(observed, plan),
         *_left_to_person(observed, plan),
         *_without_progress(observed, plan),
+        *_endless_creations(observed, plan),
         *_long_without_capacity(fleet, observed, plan, running),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
@@ -328,6 +330,22 @@ def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
             break
     if wait := plan.lasting_wait:
         yield Mismatch(wait.reason.value, wait.detail, lasting=True, stalls=True)
+
+
+def _endless_creations(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+    """VMs that stay Creating although they run. They may have data, so they are kept, and all other checks take them for progress."""
+    in_flight = (work.instance for work in plan.disruptions if work.is_in_flight)
+    kept = set(plan.creating).difference(plan.victims, in_flight)
+    overdue = [
+        vm.name
+        for vm in observed.abnormal
+        if vm.name in kept and is_past_creation_timeout(vm.instance, observed.observed_at)
+    ]
+    if overdue:
+        words = (
+            f"Azure does not finish creating {some(overdue)}; check the VM agent, or delete the VM"
+        )
+        yield Mismatch(Prevented.STUCK.value, words, stalls=True)
 
 
 def _long_without_capacity(

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from typing import Any
+
 import pytest
 
 from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.hooks import HookResult
-from providers.base import Health, LockLevel, PowerOperation
+from providers.base import Health, LockLevel, PowerOperation, PowerState
+from providers.middleware import Middleware
 from providers.simulated.world.scenario import CreationFault, CreationOutcome, HealthFault
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -247,3 +251,24 @@ def test_returning_voters_hide_no_stall(replicas: int, reason: str) -> None:
     web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
     web.run(30)
     assert web.stalled == reason, web.said
+
+
+class _AllRunning(Middleware):
+    async def observe(self, *arguments: Any, **keywords: Any) -> Any:
+        found = await super().observe(*arguments, **keywords)
+        running = (replace(one, power_state=PowerState.RUNNING) for one in found.instances)
+        return replace(found, instances=tuple(running))
+
+
+@pytest.mark.parametrize("edit", [{"image": NEW}, {"replicas": 4}])
+def test_endless_creation_stalls(edit: dict[str, Any]) -> None:
+    """A VM that runs but stays Creating is kept, and stalls its fleet after half an hour."""
+    web = RunningFleet(update=quick())
+    web.provider = _AllRunning(web.provider)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 1, at=web.region.clock.elapsed),))
+    web.edit(**edit)
+    web.run(25)
+    assert web.stalled is None
+    web.run(10)
+    assert (web.stalled, web.sent("delete")) == ("Stuck", [])
+    assert f"Azure does not finish creating {vm(4)}" in web.said
