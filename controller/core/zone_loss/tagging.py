@@ -18,6 +18,8 @@ from controller.core.scaling.substitutes import find_doubles
 from controller.core.zone_loss import lost
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
 
@@ -52,12 +54,11 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     is_known = context.memory.all_known_below is not None
     if not (is_known or all_members_present(context.fleet, context.observed)):
         return
-    # After a move that a promise is owed, the substitute must be the VM that goes, not its original.
-    if earlier_sizes(context, draft.deleted, Counter()):
-        return
     busy = {one.name for one in draft.deleted}
     busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
     busy |= context.unaffordable
+    # After a move that a promise is owed, a substitute must go before the other VMs of its domain.
+    busy.update(_in_domains_to_shrink(context, draft))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
     if context.observed.costs:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}
@@ -74,6 +75,17 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         if not tag_copies.obstacle(context, one, {})
     ]
     draft.add_steps(steps[:MAX_PER_PASS])
+
+
+def _in_domains_to_shrink(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
+    """Yield the VMs in the fullest domains of each pool, or of the voters, if their promise is owed a move."""
+    gone = {vm.name for vm in draft.deleted}
+    left = [vm for vm in context.by_phase.active if vm.name not in gone]
+    for pool in earlier_sizes(context, draft.deleted, Counter()):
+        group = [vm for vm in left if context.fleet.quorum or context.pools[vm.name].name == pool]
+        counts = context.domains(group)
+        most = max(counts.values(), default=0)
+        yield from (vm.name for vm in group if counts[context.topology.domain_of(vm)] == most)
 
 
 def _originals(context: PlanningContext) -> dict[str, str]:

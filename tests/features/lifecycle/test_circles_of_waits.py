@@ -804,6 +804,36 @@ def test_substitute_leaves_no_zone_empty(*, is_quorum: bool) -> None:
     assert web.names("delete") == [needed, vm(4)]
 
 
+@pytest.mark.parametrize("is_quorum", [True, False])
+def test_needed_substitute_outlasts_move(*, is_quorum: bool) -> None:
+    """A leftover substitute that is alone in its zone stays, so that one move is enough."""
+    web = (RunningFleet if is_quorum else _WithSpare)(**pools(a=4), update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    web.by_hand(vm(3), TagChange({tags.REPLACES: vm(1)}))
+    web.edit(**pools(a=3) | {"quorum": {}} if is_quorum else pools(a=2) | {"spare": "Zone"})
+    web.ask(vm(2))
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.converge()
+    assert vm(3) in web.vms
+    assert (web.zones, web.names("create")) == ({"1": 1, "2": 1, "3": 1}, [vm(5)])
+
+
+def test_owed_move_keeps_no_tag_elsewhere() -> None:
+    """A substitute with a place of its own loses its tag, although another pool waits for a move to a full zone."""
+    web = _WithSpare(**pools(a=4, b=2), update=quick(maxSurge=1))
+    web.skip(A_DAY)
+    needed = _silence_beside_substitute(web, "a")
+    web.scenario(capacity=(CapacityLimit(0, zone=web.vms[needed].zone),))
+    web.edit(**pools(a=2, b=1), spare="Zone")
+    web.ask(needed)
+    web.by_hand(needed, PowerOperation.DEALLOCATE)
+    web.run(10)
+    original, substitute = sorted(name for name in web.vms if web.vms[name].tags[POOL] == "b")
+    web.by_hand(substitute, TagChange({tags.REPLACES: original}))
+    web.run(30)
+    assert tags.REPLACES not in web.vms[substitute].tags
+
+
 def test_serving_substitute_leaves_surge_for_move() -> None:
     """A silent VM that ``spare: Zone`` needs is replaced if the surge has room beside a leftover substitute that serves."""
     web = _WithSpare(**pools(a=4), update=quick(maxSurge=2, maxUnavailable=1))
