@@ -1,7 +1,8 @@
 """The tag ``evenkeel-backend-pools``, with which a VM can be drained after its template has left the spec.
 
 Entries are ``GROUP/LOAD_BALANCER/POOL``, after ``SUBSCRIPTION/`` if that is not the one of the fleet. The NICs cannot tell instead:
-they also show load balancers that others have added, which drains leave alone.
+they also show load balancers that others have added, which drains leave alone. The tag only says which backend pools to read:
+a person may have moved the VM since.
 """
 
 from __future__ import annotations

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of, unconfirmed_traffic
 from controller.core.disruption import drain_hooks
-from controller.core.disruption.backend_pool_tag import recorded_pools
 from controller.core.disruption.hung import earliest_request, failed_before_drain, hung_vms
 from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
@@ -286,21 +285,12 @@ def _pools(context: PlanningContext, member: Member, *, enabled: bool) -> _Pools
     return _Pools(tuple(to_change), unread, refused, has_any)
 
 
-def own_pools(context: PlanningContext, member: Member) -> tuple[tuple[str, ...], bool]:
-    """Return the backend pools that a VM was created in, and whether that is certain. If not, they are those of the spec."""
-    pool = context.pools.get(member.name)
-    template = member.template or (pool.template if pool else None)
-    of_template = backend_pools_in(template) if template else ()
-    if template and not member.adopted and created_from(template, member.fingerprint):
-        return of_template, True
-    recorded = recorded_pools(context.fleet, member)
-    return recorded or of_template, bool(recorded)
-
-
 def _possible_pools(context: PlanningContext, member: Member) -> list[str]:
-    """Return the own backend pools of a VM, and others that it is found in. A VM of unknown origin may be in any."""
-    ids, is_certain = own_pools(context, member)
-    known, own = context.observed.backend_pools, [key.lower() for key in ids]
+    """Return the backend pools of a VM's template, and others that it is found in. A VM of unknown origin may be in any."""
+    known, pool = context.observed.backend_pools, context.pools.get(member.name)
+    template = member.template or (pool.template if pool else None)
+    own = [key.lower() for key in backend_pools_in(template)] if template else []
+    is_certain = template and not member.adopted and created_from(template, member.fingerprint)
     # A VM that is found in its own backend pool ignores others with a lasting error, or its drain would never end.
     is_in_own = any(member.name in known[key].enabled for key in own if key in known)
     others = (

@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records, remaining_budget
-from controller.core.disruption.drain import own_pools
+from controller.core.disruption.backend_pool_tag import recorded_pools
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.suggestions import suggest
 from controller.core.model.tags import LEAVING
+from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.rollout import advance
 from controller.engine.actions.requests import ActionError
@@ -145,7 +146,8 @@ def data_disks_at_risk(member: Member) -> str | None:
 
 def traffic_warning(context: PlanningContext, member: Member) -> Iterator[str]:
     """Warn if a drain cannot stop the traffic of a VM."""
-    pools, _ = own_pools(context, member)
-    drain = context.fleet.drain
-    if not pools and not (drain and drain.hooks):
+    pool, drain = context.pools.get(member.name), context.fleet.drain
+    template = member.template or (pool.template if pool else None)
+    has_pool = recorded_pools(context.fleet, member) or (template and backend_pools_in(template))
+    if not has_pool and not (drain and drain.hooks):
         yield "Warning: it has no backend pool and the spec has no drain.hooks, so its traffic does not stop."

@@ -1,12 +1,16 @@
 """Drains of VMs whose backend pool the spec no longer names, in a fleet without ``update``."""
 
+import json
+from dataclasses import replace
+
 import pytest
 
 from controller.core.model import tags
 from providers.operations import TagChange
-from providers.simulated.world.scenario import ExtensionFault
+from providers.simulated.world import backend_pools
+from providers.simulated.world.scenario import ExtensionFault, PoolFault, PoolProblem
 from tests.harness.builders import SUBSCRIPTION
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, template
+from tests.harness.running_fleet import NETWORK, NEW, OLD, RunningFleet, template
 
 pytestmark = pytest.mark.slow
 
@@ -44,6 +48,20 @@ def test_former_backend_pool_is_restored() -> None:
     web.until(lambda: web.sent("drain"))
     _change_backend_pool(web, 3)
     assert len(web.serving) == 3
+
+
+@pytest.mark.parametrize(("forbidden", "sent"), [("web", ["drain", "delete"]), ("web2", [])])
+def test_vms_moved_to_new_pool(forbidden: str, sent: list[str]) -> None:
+    """After a person has moved VMs to the new backend pool of the spec, a drain needs that pool and not the former one."""
+    web = RunningFleet(drain={"timeoutMinutes": 5, "onFailure": "Wait"})
+    new = f"{NETWORK}/loadBalancers/shop/backendAddressPools/web2"
+    for record in web.vms.values():
+        text = json.dumps(record.document, default=dict).replace(new[:-1], new)
+        moved = replace(record, document=json.loads(text))
+        backend_pools.set_down(web.region.world, moved, new, is_down=False)
+    web.scenario(backend_pools=(PoolFault(PoolProblem.FORBIDDEN, forbidden),))
+    _change_backend_pool(web, 2)
+    assert [request.kind for request in web.sent("drain", "delete")] == sent
 
 
 def test_one_of_two_pools_is_removed() -> None:
