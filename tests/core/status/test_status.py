@@ -142,7 +142,7 @@ def test_conditions_of_a_ready_fleet() -> None:
         (3, {}, "Reconciling", "2 VMs to create"),
         (
             1,
-            {"provisioning_state": ProvisioningState.CREATING},
+            {"provisioning_state": ProvisioningState.CREATING, "created_at": NOW},
             "Reconciling",
             "changes to 1 VM in progress",
         ),
