@@ -362,8 +362,17 @@ def _autoscaled(
     # An edit that was reverted or changed again leaves another number.
     edit = found.edit if found.edit and found.edit.basis == basis else None
     found = replace(found, state=state, has_warm_pool=rules.warm_members > 0, edit=edit)
-    found = _with_override(found, rules, existing, now)
+    found = _with_override(_after_higher_maximum(found, rules, existing, now), rules, existing, now)
     return found.changed_to(max(found.count, lowest_count(rules, now)), now)
+
+
+def _after_higher_maximum(
+    entry: PoolCount, rules: Autoscale, existing: int, now: datetime
+) -> PoolCount:
+    """Keep the VMs that only a lower ``maxReplicas`` was deleting. A metric may not be known in time to ask for them."""
+    left = min(entry.uncapped, existing)
+    raised = entry.changed_to(max(entry.count, min(left, rules.max_replicas)), now)
+    return replace(raised, uncapped=entry.uncapped if left > raised.count else 0)
 
 
 def _fixed(pool: Pool, stored: PoolCount | None, existing: int, now: datetime) -> PoolCount | None:

@@ -27,7 +27,7 @@ def new_records(context: PlanningContext, plan: Plan) -> tuple[tuple[str, str], 
         found = {
             pool.name: edits.accepted(
                 replace(entry, is_unconfirmed=False), is_approved=plan.approval is not None
-            ).changed_to(pool.wanted.total, context.now)
+            ).capped_at(pool.wanted.total, context.now)
             for pool in fleet.pools
             if (entry := found.get(pool.name))
         }

@@ -86,6 +86,7 @@ class PoolCount:
             The daemon adds the ``replicas`` that it first sees, so that a further edit ends the override.
         basis: The rules of ``autoscale`` that the count follows; None if they are unknown.
         edit: What the latest edit of these rules leaves, while the count is higher.
+        uncapped: The count before ``maxReplicas`` lowered it, while VMs are left to delete for that; otherwise 0.
     """
 
     state: State
@@ -95,6 +96,7 @@ class PoolCount:
     is_unconfirmed: bool = False
     basis: Basis | None = None
     edit: Edit | None = None
+    uncapped: int = 0
 
     @property
     def open_edit(self) -> Edit | None:
@@ -108,13 +110,20 @@ class PoolCount:
 
     def with_state(self, state: State) -> PoolCount:
         """Return the entry with another state."""
-        return replace(self, state=state, highest=max(self.highest, state.count))
+        uncapped = self.uncapped if state.count == self.count else 0
+        return replace(self, state=state, highest=max(self.highest, state.count), uncapped=uncapped)
 
     def changed_to(self, count: int, now: datetime) -> PoolCount:
         """Return the entry with another count."""
         if count == self.count:
             return self
         return self.with_state(replace(self.state, count=count, since=now))
+
+    def capped_at(self, maximum: int, now: datetime) -> PoolCount:
+        """Return the entry whose count follows a lower ``maxReplicas``."""
+        if maximum >= self.count:
+            return self
+        return replace(self.changed_to(maximum, now), uncapped=max(self.uncapped, self.count))
 
     def with_startups(self, more: Sequence[timedelta]) -> PoolCount:
         """Return the entry after more VMs have begun to serve."""
@@ -168,6 +177,7 @@ def _count(entry: re.Match[str], override: Override | None) -> PoolCount:
         is_unconfirmed=spec.startswith("?"),
         basis=_basis(fields.get("b", "")),
         edit=_edit(fields.get("e", "")),
+        uncapped=_number(fields.get("x", "")) or 0,
     )
     return found.with_startups([int(one, 36) * _STARTUP_UNIT for one in pairs])
 
@@ -221,6 +231,7 @@ def _entries(key: str, one: PoolCount, kept: int) -> str:
         "r": "?" * one.is_unconfirmed + spec,
         "b": _format_basis(one.basis) if one.basis else "",
         "e": f"{one.edit.left}@{_format_basis(one.edit.basis)}" if one.edit else "",
+        "x": one.uncapped,
         "t": tag_values.format_time(state.since) if state.since else "",
         "k": _format_end(state.kept_until) if state.kept_until else "",
         "p": ",".join(f"{peak.replicas}@{_format_end(peak.until)}" for peak in state.peaks),

@@ -185,6 +185,20 @@ def test_reverted_maximum_deletes_nothing() -> None:
     assert (web.last.converged, web.recorded(), web.requests) == (True, 30, [])
 
 
+@pytest.mark.parametrize("most", [6, 40])
+def test_higher_maximum_ends_its_scale_in(most: int) -> None:
+    """If ``maxReplicas`` is raised again during the drains, the VMs that it allows stay, although the metric is unknown."""
+    web = at(8, drain={"timeoutMinutes": 10})
+    web.edit(autoscale=autoscale(most=4))
+    web.until(lambda: web.sent("drain"))
+    web.needs = None
+    web.edit(autoscale=autoscale(most=most))
+    web.new_process()
+    web.run(30)
+    assert (len(web.serving), web.sent("create")) == (min(8, most), [])
+    assert ";x" not in web.tags[tags.REPLICAS]
+
+
 def test_large_scale_in_needs_no_approval() -> None:
     """Quarters of a large fleet add up to more than an edit may delete, and need no approval."""
     web = at(48, most=50)
