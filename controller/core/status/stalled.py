@@ -60,6 +60,7 @@ _BROKEN_VMS = frozenset(
         UNHEALTHY,
         Prevented.NOT_SERVING,
         Prevented.REPAIR_FAILED,
+        Prevented.SWITCHED_OFF,
     }
 )
 """Mismatches that end if other work deletes or replaces their VMs. ``NeedsAttention`` names these VMs meanwhile."""

@@ -195,6 +195,18 @@ def test_surplus_worker_awaits_its_repair() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
 
 
+def test_request_for_stopped_vm_stalls_last() -> None:
+    """A restart that waits for a deallocated VM stalls its fleet only when no other work is left that could delete that VM."""
+    web = RunningFleet(drain={"timeoutMinutes": 5})
+    web.missing = 1
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.skip(5)
+    web.ask(vm(1), action=Action.RESTART)
+    web.ask(vm(2))
+    assert stall_before(web, lambda: web.sent("delete")) is None
+    web.until(lambda: web.stalled == "SwitchedOff", 10)
+
+
 def test_warm_vm_may_take_a_place() -> None:
     """A stopped VM stalls its fleet only when the warm pool is filled, beginning with the creation."""
     web = warm_fleet()
