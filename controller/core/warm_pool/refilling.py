@@ -6,6 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.cost.planning import allowance_after
 from controller.core.lifecycle import naming
 from controller.core.lifecycle.availability import first_boot_ends
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
@@ -16,6 +17,7 @@ from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create, Operate
 from controller.core.protection import limits
 from controller.core.protection.deletion_blockers import scale_set_hold
+from controller.core.rollout.versions import pool_for
 from controller.core.scaling import scaling
 from controller.core.warm_pool import fitness, starting
 from controller.core.warm_pool.record import WarmEntry, WarmStage, is_named
@@ -144,16 +146,29 @@ def create_missing(warm_draft: WarmPoolDraft) -> None:
     larger, present = _with_warm_members(warm_draft, lacking)
     changes = [one for one in scaling.scale(larger, present) if one.pool.name in lacking]
     placed = [(one.pool, one.placed) for one in changes if one.placed]
+    blocked = [found for change in changes for found in change.blocked]
     for step in naming.creations(larger, placed):
+        if refusal := _over_cost_limit(warm_draft, step):
+            blocked.append(refusal)
+            break
         why = f"for the warm pool; {step.why}"
         draft.add_step(replace(step, reason=Reason.WARM_POOL, why=why, replaces=None))
         warm_draft.entries[serial_of(step.instance) or 0] = WarmEntry(WarmStage.NEW)
-    for found in (found for change in changes for found in change.blocked):
+    for found in blocked:
         # The fleet can do without warm VMs. But without a template, its next scale-out would get no VM either.
         may_pass = found.until is not None or context.observed.versions_error
         needs_edit = found.reason is Prevented.TEMPLATE_UNKNOWN and not may_pass
         detail = f"for the warm pool: {found.detail}"
         draft.blocked.append(replace(found, detail=detail, optional=not needs_edit))
+
+
+def _over_cost_limit(warm_draft: WarmPoolDraft, step: Create) -> Blocked | None:
+    """Return that a warm VM does not fit. Unlike a member, it cannot have the part of the limits that a lost VM had."""
+    context = warm_draft.context
+    if context.observed.costs is None:
+        return None
+    pool = pool_for(context.fleet, context.observed, step)
+    return allowance_after(context, warm_draft.draft).refusal(pool, step.size, step.priority)
 
 
 def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:

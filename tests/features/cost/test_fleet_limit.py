@@ -11,7 +11,13 @@ from controller.core.cost.record import parse_record
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
 from providers.operations import SingleDelete, TagChange
-from providers.simulated.world.scenario import BadTemplate, CapacityLimit
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+)
 from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, UNPRICED, PricedFleet
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, pools, quick, vm
@@ -327,6 +333,22 @@ def test_warm_vm_takes_no_other_place() -> None:
     web.edit(**spec)
     web.run(3)
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
+
+
+@pytest.mark.parametrize("limit", [2, 3])
+def test_failed_warm_vms_keep_no_money(limit: int) -> None:
+    """Warm VMs whose requests have failed are requested again only as far as a lowered limit allows."""
+    web = ScalingFleet(2, autoscale=autoscale())
+    web.services = replace(web.services, prices=PRICES)
+    web.scenario(failures=(CallFault(Call.CREATE, CallFailure.SERVER_ERROR, times=2),))
+    web.edit(autoscale=autoscale(warm={"members": 2}), limits={"maxHourlyCost": 4})
+    web.one_pass()
+    web.scenario(failures=())
+    web.edit(limits={"maxHourlyCost": limit})
+    web.new_process()
+    web.run(1)
+    assert len(web.vms) == limit
+    assert "CostLimit" in web.waits
 
 
 def test_broken_warm_vm_counts() -> None:
