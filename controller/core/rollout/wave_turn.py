@@ -161,7 +161,9 @@ def _earlier(
 
 def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked | None:
     fleet, now = context.fleet, context.now
-    if fleet.is_frozen:
+    # A frozen fleet must still grow. Without a proven template, it needs its turn for that.
+    pools = (pool for pool in fleet.pools if pool.name in waiting)
+    if fleet.is_frozen and all(_has_proven(context, pool, waiting[pool.name]) for pool in pools):
         return Blocked(Prevented.WAVE, "it starts when its spec is accepted")
     if all(one.pause for one in waiting.values()):
         return Blocked(Prevented.PAUSED, "it is paused")
@@ -174,6 +176,11 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
         windows.next_slot(fleet.update.windows, now, timedelta()) if fleet.update.windows else now
     )
     return None if opens == now else Blocked(Prevented.WINDOW, "the window is closed", until=opens)
+
+
+def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    is_known = members.good_version(context, progress) is not None
+    return is_known and not members.is_good_untried(context, pool, progress)
 
 
 def can_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -25,6 +26,7 @@ from providers.operations import TagChange
 from tests.harness.builders import NOW, a_fleet
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, pools, quick, template
+from tests.harness.scaling_fleet import autoscale
 
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
 ENVS = {"dev": "dev", "prod": "prod"}
@@ -323,3 +325,24 @@ def test_reverted_edit_proves_no_sizes(edit: dict[str, object], is_begun: bool) 
     assert "`rollout restart` would try: dev" in world.waits("prod")
     world.command("dev", "restart")
     world.until(lambda: world.state("prod") == "Done")
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_frozen_fleet_without_proof_grows(is_lost: bool) -> None:
+    """A frozen fleet whose earlier template is untried or lost grows with the one that has passed the waves."""
+    world = ManyFleets(DEV_FIRST, ENVS, replicas=None, autoscale=autoscale(1))
+    world.command("dev", "pause")
+    if is_lost:
+        world.store = MemoryTemplateStore()
+        world.new_processes()
+    else:
+        world.edit("prod", update=None)
+        world.run(2)
+        world.edit("dev", "prod", template=template("1.5.0"), update=quick(0))
+        world.run(2)
+    world.edit("dev", "prod", template=template(NEW))
+    world.run(3)
+    world.edit("prod", autoscale=autoscale(2))
+    world.fleets["prod"] = replace(world.fleets["prod"], is_frozen=True)
+    world.command("dev", "resume")
+    world.until(lambda: world.images("prod") == [OLD, NEW], 30)
