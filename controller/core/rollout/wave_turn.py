@@ -178,9 +178,16 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
     return None if opens == now else Blocked(Prevented.WINDOW, "the window is closed", until=opens)
 
 
+def is_good_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether the template and sizes to return to have neither served here nor passed the waves with an earlier edit."""
+    record = stored_record(context)
+    has_passed = record is not None and 0 < progress.edit - 1 <= record.admitted
+    return not has_passed and members.is_good_untried(context, pool, progress)
+
+
 def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     is_known = members.good_version(context, progress) is not None
-    return is_known and not members.is_good_untried(context, pool, progress)
+    return is_known and not is_good_unproven(context, pool, progress)
 
 
 def can_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -346,3 +346,24 @@ def test_frozen_fleet_without_proof_grows(is_lost: bool) -> None:
     world.fleets["prod"] = replace(world.fleets["prod"], is_frozen=True)
     world.command("dev", "resume")
     world.until(lambda: world.images("prod") == [OLD, NEW], 30)
+
+
+@pytest.mark.parametrize("is_tried", [False, True])
+@pytest.mark.parametrize("edit", [{"template": template("1.5.0")}, {"sizes": ["Standard_D4s_v5"]}])
+def test_admitted_edit_stays_usable(edit: dict[str, object], is_tried: bool) -> None:
+    """While a further edit waits, new VMs get what came together with ``update`` only if that has passed the waves."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", update=None)
+    world.run(2)
+    if not is_tried:
+        world.command("dev", "pause")
+    world.edit("dev", "prod", update=quick(0), **edit)
+    world.run(20)
+    if is_tried:
+        world.command("dev", "pause")
+    world.edit("dev", "prod", template=template(NEW))
+    world.run(3)
+    world.edit("prod", replicas=2)
+    world.run(5)
+    assert len(world.images("prod")) == 1 + is_tried
+    assert NEW not in world.images("prod")
