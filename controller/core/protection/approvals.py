@@ -49,15 +49,18 @@ if TYPE_CHECKING:
 @once_per_context
 def needed_approval(context: PlanningContext) -> Approval | None:
     """Return the approval that the VMs which the spec removes need, given or not; None if they need none."""
-    fleet, now = context.fleet, context.now
-    removed, used = requested_removal(context), read_used(context)
+    return _approval_to_remove(context, requested_removal(context), size_before(context))
+
+
+def _approval_to_remove(context: PlanningContext, removed: int, members: int) -> Approval | None:
+    fleet, now, used = context.fleet, context.now, read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     return approval(
         fleet,
         removed,
-        size_before(context),
+        members,
         used,
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
@@ -90,8 +93,9 @@ def surplus_has_failed(context: PlanningContext, plan: Plan) -> bool:
         if context.counts(vm) and vm.name not in kept and context.pools[vm.name].wanted.desired
     )
     # A failure makes up only for the surplus of its own pool.
-    surplus = context.surplus()
-    return surplus <= going and requested_removal(context) <= surplus.total()
+    failed = (going & context.surplus()).total()
+    removed, members = max(0, requested_removal(context) - failed), size_before(context) - failed
+    return failed > 0 and _approval_to_remove(context, removed, members) is None
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

@@ -207,6 +207,20 @@ def test_request_for_stopped_vm_stalls_last() -> None:
     web.until(lambda: web.stalled == "SwitchedOff", 10)
 
 
+@pytest.mark.parametrize(("replicas", "stall"), [(3, None), (2, "ApprovalNeeded")])
+def test_edit_is_large_by_hung_creation(replicas: int, stall: str | None) -> None:
+    """An edit stalls its fleet only if it still needs an approval once a hung creation is deleted."""
+    web = RunningFleet(replicas=13)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 1, at=web.region.clock.elapsed),))
+    web.edit(replicas=14)
+    web.run(2)
+    web.skip(60)
+    web.edit(replicas=replicas)
+    assert web.one_pass().awaits_approval
+    assert web.stalled == stall
+    assert stall_before(web, lambda: web.last.converged) == stall
+
+
 def test_warm_vm_may_take_a_place() -> None:
     """A stopped VM stalls its fleet only when the warm pool is filled, beginning with the creation."""
     web = warm_fleet()

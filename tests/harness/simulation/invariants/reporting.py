@@ -186,9 +186,17 @@ def plan_is_reported(
     # Those that are off are not among the observed VMs.
     counted = (vm.instance for vm in report.observed.owned if not is_surely_off(vm.instance, now))
     failed = sum(classify(vm, now) in {Phase.FAILED_CREATE, Phase.HUNG} for vm in counted)
-    needs_person = report.awaits_approval and not 0 < plan.observed - plan.desired <= failed
+    surplus = plan.observed - plan.desired
+    becomes_small = _is_large(surplus, plan.desired) and not _is_large(
+        surplus - failed, plan.desired
+    )
+    needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
+
+
+def _is_large(removed: int, left: int) -> bool:
+    return removed > 10 and removed * 100 > 30 * (removed + left)
 
 
 def conditions_have_reasons(
