@@ -342,9 +342,7 @@ def _endless_creations(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         if vm.name in kept and is_past_creation_timeout(vm.instance, observed.observed_at)
     ]
     if overdue:
-        words = (
-            f"Azure does not finish creating {some(overdue)}; check the VM agent, or delete the VM"
-        )
+        words = f"Azure does not finish creating {some(overdue)}; check the VM agent and the activity log"
         yield Mismatch(Prevented.STUCK.value, words, stalls=True)
 
 
