@@ -370,7 +370,7 @@ def _after_higher_maximum(
     entry: PoolCount, rules: Autoscale, existing: int, now: datetime
 ) -> PoolCount:
     """Keep the VMs that only a lower ``maxReplicas`` was deleting. A metric may not be known in time to ask for them."""
-    left = min(entry.uncapped, existing)
+    left = min(entry.uncapped, existing) if rules.metrics else 0
     raised = entry.changed_to(max(entry.count, min(left, rules.max_replicas)), now)
     return replace(raised, uncapped=entry.uncapped if left > raised.count else 0)
 
