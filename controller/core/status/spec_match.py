@@ -6,7 +6,7 @@ Commands, conditions, metrics and the status page all use this definition, and n
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
@@ -99,6 +99,7 @@ class Mismatch:
 
     ``message`` names what is missing; it is empty if only the number of ready VMs differs. ``lasting``: only a person can
     end it. ``unknown``: the fleet may match, but Azure does not show it. ``stalls``: a change does not continue.
+    ``ends_with_vm``: it is about work that has not begun, and that is no longer needed if other work replaces its VM.
     """
 
     reason: str
@@ -106,6 +107,7 @@ class Mismatch:
     lasting: bool = False
     unknown: bool = False
     stalls: bool = False
+    ends_with_vm: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,7 +302,9 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     )
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
-        yield _stall_of(first, first.waits, observed.observed_at)
+        ends_with_vm = first.stage is Stage.PENDING and first.action is not Action.REPLACE
+        stall = _stall_of(first, first.waits, observed.observed_at)
+        yield replace(stall, ends_with_vm=ends_with_vm)
 
 
 def _may_be_spared(plan: Plan) -> set[str]:

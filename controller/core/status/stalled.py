@@ -60,7 +60,6 @@ _BROKEN_VMS = frozenset(
         UNHEALTHY,
         Prevented.NOT_SERVING,
         Prevented.REPAIR_FAILED,
-        Prevented.SWITCHED_OFF,
     }
 )
 """Mismatches that end if other work deletes or replaces their VMs. ``NeedsAttention`` names these VMs meanwhile."""
@@ -105,7 +104,11 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
         ):
             yield blocked.reason.value, _with_subject(blocked)
     if continues:
-        mismatches = [found for found in mismatches if found.reason not in _UNTIL_VMS_CHANGE]
+        mismatches = [
+            found
+            for found in mismatches
+            if not (found.ends_with_vm or found.reason in _UNTIL_VMS_CHANGE)
+        ]
     stalling = [
         (found.reason, found.message)
         for found in mismatches

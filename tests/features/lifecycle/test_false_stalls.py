@@ -221,6 +221,15 @@ def test_edit_is_large_by_hung_creation(replicas: int, stall: str | None) -> Non
     assert stall_before(web, lambda: web.last.converged) == stall
 
 
+def test_restart_of_two_voters_stalls_last() -> None:
+    """An operation that two voters cannot afford stalls their fleet only when a replacement has ended."""
+    web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"})
+    web.ask(vm(2))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    assert stall_before(web, lambda: web.sent("delete")) is None
+    web.until(lambda: web.stalled == "Quorum", 10)
+
+
 def test_warm_vm_may_take_a_place() -> None:
     """A stopped VM stalls its fleet only when the warm pool is filled, beginning with the creation."""
     web = warm_fleet()
