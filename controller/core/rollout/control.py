@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.protection import adopted_commands
-from controller.core.rollout import advance, edits, failures, steps
+from controller.core.rollout import advance, edits, failures, steps, wave_turn
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from controller.core.rollout.wave_turn import is_waiting
 
@@ -160,6 +160,7 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         target=progress.target,
         state=State.ROLLING,
         good=good,
+        is_good_admitted=wave_turn.was_admitted(context, progress, good),
         first=following,
         oldest=0 if is_retry else following,
         image=progress.image if is_followed else "",

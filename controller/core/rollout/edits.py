@@ -11,7 +11,7 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import FORMER_POOL, created_from
-from controller.core.rollout import adopted, in_place, members, versions
+from controller.core.rollout import adopted, in_place, members, versions, wave_turn
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from providers.documents import mapping_in
 
@@ -149,6 +149,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         pause=Pause.ASKED if before.pause is Pause.ASKED else None,
         is_pause_assumed=before.is_pause_assumed,
         good=good,
+        is_good_admitted=wave_turn.was_admitted(context, before, good),
         first=before.first if continues else following,
         oldest=before.oldest if is_restarting else 0,
         image=before.image

@@ -255,6 +255,7 @@ def _started(
         state=State.ROLLING,
         pause=None if progress.has_failed else progress.pause,
         good=progress.target,
+        is_good_admitted=wave_turn.was_admitted(context, progress, progress.target),
         first=following,
         oldest=following,
         image=version,

@@ -44,6 +44,7 @@ _FIELDS = {
     "k": r"\d{1,8}-\d{1,8}(?:,\d{1,8}-\d{1,8})*",
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
+    "d": "",
     "n": "",
     "u": "",
     "i": "",
@@ -98,6 +99,7 @@ class Progress:
         counted: The serial numbers of the latest of them, so that none is counted twice.
         image: The version of the image of ``target``, if its template says ``latest``.
         good_image: The same for ``good``.
+        is_good_admitted: The waves admitted ``good`` while no VM had it.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
@@ -130,6 +132,7 @@ class Progress:
     baseline: str = ""
     is_pause_assumed: bool = False
     skipped: tuple[range, ...] = ()
+    is_good_admitted: bool = False
 
     @property
     def text(self) -> str:
@@ -153,6 +156,7 @@ class Progress:
         more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
+        flags += ";d" * self.is_good_admitted
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     def as_idle(self, *, is_new: bool) -> Progress:
@@ -247,6 +251,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         counted=tuple(counted),
         image=more.get("v", ""),
         good_image=more.get("w", ""),
+        is_good_admitted="d" in more,
         is_new="n" in more,
         is_undone="u" in more,
         is_followed="i" in more,

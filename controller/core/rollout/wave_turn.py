@@ -180,9 +180,15 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
 
 def is_good_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the template and sizes to return to have neither served here nor passed the waves with an earlier edit."""
-    record = stored_record(context)
-    has_passed = record is not None and 0 < progress.edit - 1 <= record.admitted
-    return not has_passed and members.is_good_untried(context, pool, progress)
+    return not progress.is_good_admitted and members.is_good_untried(context, pool, progress)
+
+
+def was_admitted(context: PlanningContext, before: Progress, good: str) -> bool:
+    """Whether the waves admitted ``good``, to which the rollout after ``before`` returns, while no VM had it."""
+    if before.is_untried and good == before.target:
+        record = stored_record(context)
+        return record is not None and 0 < before.edit <= record.admitted
+    return before.is_good_admitted and good == before.good
 
 
 def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

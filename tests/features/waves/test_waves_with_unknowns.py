@@ -367,3 +367,45 @@ def test_admitted_edit_stays_usable(edit: dict[str, object], is_tried: bool) -> 
     world.run(5)
     assert len(world.images("prod")) == 1 + is_tried
     assert NEW not in world.images("prod")
+
+
+def with_corrected_template() -> ManyFleets:
+    """Return a later wave that rolls out the correction of 1.5.0, which came together with ``update`` and was undone in the first."""
+    world = ManyFleets(DEV_FIRST, ENVS, replicas=2)
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", "prod", template=template("1.5.0"), update=quick(0))
+    world.run(1)
+    world.command("dev", "undo")
+    world.run(3)
+    world.edit("dev", "prod", template=template(NEW))
+    world.edit("prod", update=quick(30))
+    world.until(lambda: NEW in world.images("prod"))
+    return world
+
+
+def test_correction_admits_no_earlier_edit() -> None:
+    """A template that the first wave has undone stays withheld although the edit after it has passed the waves."""
+    world = with_corrected_template()
+    world.command("dev", "pause")
+    world.edit("dev", "prod", template=template("3.0.0"))
+    world.run(3)
+    world.edit("prod", replicas=5)
+    world.run(5)
+    assert set(world.images("prod")) == {OLD, NEW}
+
+
+def test_admitted_sizes_outlast_two_edits() -> None:
+    """Sizes that have passed the waves stay usable however many further edits wait."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.edit("prod", update=None)
+    world.run(2)
+    world.edit("dev", "prod", update=quick(0), sizes=["Standard_D4s_v5"])
+    world.run(20)
+    world.command("dev", "pause")
+    for image in (NEW, "3.0.0"):
+        world.edit("dev", "prod", template=template(image))
+        world.run(3)
+    world.edit("prod", replicas=2)
+    world.run(5)
+    assert world.images("prod") == [OLD, OLD]
