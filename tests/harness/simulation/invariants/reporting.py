@@ -187,9 +187,8 @@ def plan_is_reported(
     counted = (vm.instance for vm in report.observed.owned if not is_surely_off(vm.instance, now))
     failed = sum(classify(vm, now) in {Phase.FAILED_CREATE, Phase.HUNG} for vm in counted)
     surplus = plan.observed - plan.desired
-    becomes_small = _is_large(surplus, plan.desired) and not _is_large(
-        surplus - failed, plan.desired
-    )
+    is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
+    becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
     needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
