@@ -95,6 +95,9 @@ def surplus_has_failed(context: PlanningContext, plan: Plan) -> bool:
     # A failure makes up only for the surplus of its own pool.
     failed = (going & context.surplus()).total()
     removed, members = max(0, requested_removal(context) - failed), size_before(context) - failed
+    # The wait of a large removal is recorded, and outlasts smaller numbers.
+    if removed and plan.approval and (plan.approval.in_large_removal or context.observed.others):
+        return False
     return failed > 0 and _approval_to_remove(context, removed, members) is None
 
 
