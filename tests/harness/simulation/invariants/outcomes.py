@@ -668,12 +668,13 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
         least_cost(it.fleet, [it.now], it.now.members.values()),
     )
     places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
-    # The successor and the substitute of one deleted VM count once, and both stay while another VM does not work.
-    replaced, substituted = (
-        {vm.tags.get(tag) for vm in it.now.members.values()} - {None, *it.now.vms}
-        for tag in (tags.REPLACES, tags.SUBSTITUTE_FOR)
+    # Two VMs that were created for one deleted VM count once, and both stay while a VM does not work.
+    originals = Counter(
+        vm.tags.get(tags.SUBSTITUTE_FOR) or vm.tags.get(tags.REPLACES)
+        for vm in it.now.members.values()
     )
-    places += min(len(replaced & substituted), len(it.now.members.keys() - it.now.proven))
+    shared = sum(originals[name] > 1 for name in originals.keys() - {None, *it.now.vms})
+    places += min(shared, len(it.now.members.keys() - it.now.proven))
     if cost > highest + REGULAR_PRICE * places and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
