@@ -668,13 +668,17 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
         least_cost(it.fleet, [it.now], it.now.members.values()),
     )
     places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
-    # Two VMs that were created for one deleted VM count once, and both stay while a VM does not work.
-    originals = Counter(
-        vm.tags.get(tags.SUBSTITUTE_FOR) or vm.tags.get(tags.REPLACES)
-        for vm in it.now.members.values()
+    # The successor and the substitute of one deleted VM count once, and both stay while another VM does not work.
+    members, not_deleted = it.now.members, {None, *it.now.vms}
+    broken = members.keys() - it.now.proven
+    replaced, substituted = (
+        Counter(vm.tags.get(tag) for vm in members.values())
+        for tag in (tags.REPLACES, tags.SUBSTITUTE_FOR)
     )
-    shared = sum(originals[name] > 1 for name in originals.keys() - {None, *it.now.vms})
-    places += min(shared, len(it.now.members.keys() - it.now.proven))
+    # So do two successors, while one of them waits for its repair.
+    retried = {members[name].tags.get(tags.REPLACES) for name in broken}
+    shared = {*(replaced & substituted), *(name for name in retried if replaced[name] > 1)}
+    places += min(len(shared - not_deleted), len(broken))
     if cost > highest + REGULAR_PRICE * places and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
