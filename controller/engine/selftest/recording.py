@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from controller.core.model.tags import BACKEND_POOLS
 from controller.engine.selftest.cleanup import is_of
 from controller.formats.redact import redact_text
 from controller.spec.azure.os import HEALTH_EXTENSION
@@ -53,6 +54,7 @@ _PLACEHOLDERS: Document = {
     "internaldomainnamesuffix": "example.internal.cloudapp.net",
     "adminpassword": MASK,
     "script": MASK,
+    BACKEND_POOLS: MASK,
     "currentvalue": 0,
     "protectedsettings": {},
     "systemdata": {},
