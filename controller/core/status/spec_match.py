@@ -302,12 +302,11 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     )
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
-        ends_with_vm = first.stage is Stage.PENDING and first.action is not Action.REPLACE
+        is_in_place = first.stage is Stage.PENDING and first.action is not Action.REPLACE
         # After repeated refusals, the other work may be attempts without an end.
         keeps_failing = sum(refusal.failures for refusal in _refusals(observed)) > 1
-        ends_with_vm &= first.waits.reason is Prevented.SWITCHED_OFF or not keeps_failing
         stall = _stall_of(first, first.waits, observed.observed_at)
-        yield replace(stall, ends_with_vm=ends_with_vm)
+        yield replace(stall, ends_with_vm=is_in_place and not keeps_failing)
 
 
 def _may_be_spared(plan: Plan) -> set[str]:
