@@ -111,12 +111,12 @@ class Pace:
         hooks = (f"@{entry}" for entry in self.drain_hooks)
         times = (*entries, *refusal, *down, *noticed, *zones, *unknown)
         traffic = ["&"] if self.may_have_stopped_traffic else []
-        undrained = (
+        undone_drains = (
             f"{sign}{serial}:{tag_values.format_time(since)}"
             for sign, stored in (("+", self.undrained), ("<", self.cancelling))
             for serial, since in stored
         )
-        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic, *undrained))
+        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic, *undone_drains))
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""

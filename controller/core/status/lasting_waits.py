@@ -77,10 +77,10 @@ def replaced_later(plan: Plan) -> set[str]:
     no_ends = {None, *next_attempts(plan)}
     protected = {blocked.instance for blocked in plan.obstacles if blocked.reason in LASTING}
     given_up = left_to_rollout(plan).difference(protected)
-    queued = {rollout.pool for rollout in plan.rollouts if rollout.starts_by_itself}
+    will_start = {rollout.pool for rollout in plan.rollouts if rollout.starts_by_itself}
 
     def is_replaced_later(work: Disruption) -> bool:
-        if work.instance in given_up and work.pool in queued:
+        if work.instance in given_up and work.pool in will_start:
             return True
         waits = work.waits if work.action is Action.REPLACE else None
         return waits is not None and (waits.passes or waits.until not in no_ends)

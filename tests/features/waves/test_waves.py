@@ -251,8 +251,7 @@ def test_broken_vm_waits_for_its_wave() -> None:
     assert many.images("prod") == [NEW, NEW]
 
 
-def test_dead_worker_awaits_its_wave() -> None:
-    """A worker that repair has given up and a scale-in must keep stalls nothing while its rollout waits for an earlier wave."""
+def _scale_in_beside_dead_worker() -> ManyFleets:
     repair = {"graceMinutes": 1, "actions": ["Restart"]}
     world = ManyFleets(DEV_FIRST, DEV_AND_PROD, replicas=4, repair=repair)
     world.region.make_unhealthy("prod-000003")
@@ -260,6 +259,12 @@ def test_dead_worker_awaits_its_wave() -> None:
     world.edit("dev", "prod", template=template(NEW))
     drain = {"hooks": ["runner"], "timeoutMinutes": 30}
     world.edit("prod", replicas=3, scaleIn={"idleFirst": "jobs"}, drain=drain)
+    return world
+
+
+def test_dead_worker_awaits_its_wave() -> None:
+    """A worker that repair has given up and a scale-in must keep stalls nothing while its rollout waits for an earlier wave."""
+    world = _scale_in_beside_dead_worker()
     world.run(5)
     report = world.reports["prod"]
     assert [(found.instance, found.reason) for found in report.plan.blocked] == [
@@ -270,13 +275,7 @@ def test_dead_worker_awaits_its_wave() -> None:
 
 def test_dead_worker_behind_paused_wave() -> None:
     """A scale-in that a given-up worker blocks is stalled while the earlier wave needs a person."""
-    repair = {"graceMinutes": 1, "actions": ["Restart"]}
-    world = ManyFleets(DEV_FIRST, DEV_AND_PROD, replicas=4, repair=repair)
-    world.region.make_unhealthy("prod-000003")
-    world.until(lambda: any(work.needs_person for work in world.reports["prod"].plan.disruptions))
-    world.edit("dev", "prod", template=template(NEW))
-    drain = {"hooks": ["runner"], "timeoutMinutes": 30}
-    world.edit("prod", replicas=3, scaleIn={"idleFirst": "jobs"}, drain=drain)
+    world = _scale_in_beside_dead_worker()
     world.run(2)
     world.command("dev", "pause")
     world.skip(hours=48)
