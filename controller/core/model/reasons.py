@@ -249,6 +249,9 @@ class Prevented(StrEnum):
     """An edit would separate VMs from their data."""
 
 
+REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD})
+"""Waits for the next attempt at a creation that Azure has refused."""
+
 SELF_ENDING = frozenset({Prevented.OPEN_SERIAL, Prevented.BUSY})
 """Obstacles that end without a person and without other work on the fleet."""
 

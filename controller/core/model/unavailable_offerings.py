@@ -49,8 +49,10 @@ _LETTERS = {
     AllocationFailure.QUOTA: "Q",
     AllocationFailure.OTHER: "X",
 }
-EVICTED, _EVICTED_LETTER = "Evicted", "E"
-_CODES = {letter: one.value for one, letter in _LETTERS.items()} | {_EVICTED_LETTER: EVICTED}
+EVICTED, HUNG = "Evicted", "ProvisioningTimedOut"
+_OWN_LETTERS = {EVICTED: "E", HUNG: "H"}
+"""Failures for which Azure has no error. Earlier versions read a letter that they do not know as ``X``."""
+_CODES = {letter: str(code) for code, letter in (*_LETTERS.items(), *_OWN_LETTERS.items())}
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,7 +252,7 @@ def _failed_creation(member: Member, now: datetime) -> FailedCreation | None:
         code = "ProvisioningFailed"
     elif phase is Phase.HUNG and created:
         # Rounded up, the time could be ahead of the pass that sees the timeout, and its successor would go to another zone.
-        code, failed_at = "ProvisioningTimedOut", created.replace(microsecond=0) + CREATION_TIMEOUT
+        code, failed_at = HUNG, created.replace(microsecond=0) + CREATION_TIMEOUT
     elif phase is Phase.EVICTED and created and now - created <= EARLY_EVICTION:
         code, failed_at = EVICTED, now
     if not code:
@@ -327,10 +329,15 @@ def is_scarce(memory: Memory, observed: Observed, place: str | None) -> bool:
         for refusal in (*memory.unavailable, *memory.half_open)
         if refusal.zone == place and is_for_capacity(refusal.code)
     ]
-    return bool(failures) and not any(
-        member.instance.created_at >= max(failures)
-        for member in observed.managed
-        if member.instance.created_at and place_of_member(member) == place
+    in_place = (member for member in observed.managed if place_of_member(member) == place)
+    return bool(failures) and not has_new_vm(in_place, max(failures))
+
+
+def has_new_vm(members: Iterable[Member], since: datetime) -> bool:
+    """Whether one of these VMs was created successfully since a time."""
+    return any(
+        member.instance.created_at and member.instance.created_at >= since
+        for member in members
         if member.instance.provisioning_state is ProvisioningState.SUCCEEDED
     )
 
@@ -447,7 +454,7 @@ def encode(memory: Memory) -> str:
 
 def _format_refusal(one: UnavailableOffering) -> str:
     failures = str(one.failures) if one.failures > 1 else ""
-    letter = _EVICTED_LETTER if one.code == EVICTED else _LETTERS[allocation_failure(one.code)]
+    letter = _OWN_LETTERS.get(one.code) or _LETTERS[allocation_failure(one.code)]
     return letter + failures + ("+" if one.includes_larger else "")
 
 

@@ -16,15 +16,15 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
-from controller.core.model.reasons import OUTAGES, REPLACEMENTS, Blocked, Prevented, Reason
-from controller.core.model.steps import Create
+from controller.core.model.reasons import OUTAGES, REFUSED, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout.advance import advance
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.members import was_created
 from controller.core.rollout.rollout_notes import WAITING
-from controller.core.status.spec_match import REFUSED, is_moving, left_to_rollout, will_change
+from controller.core.status.failing_creations import only_creates, tries
+from controller.core.status.spec_match import is_moving, left_to_rollout, will_change
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -231,12 +231,8 @@ def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
         (member.instance.created_at or recently) > recently and member.name not in plan.creating
         for member in context.by_phase.active
     )
-    only_creates = all(
-        isinstance(step, Create) or step.reason is Reason.FAILED_CREATE for step in plan.steps
-    )
-    in_flight = any(work.is_in_flight for work in plan.disruptions)
     is_remedied = was_refused and _creates_elsewhere(context, plan)
-    return only_creates and not (has_new_vm or in_flight or is_remedied)
+    return only_creates(plan) and not (has_new_vm or is_remedied)
 
 
 def _creates_elsewhere(context: PlanningContext, plan: Plan) -> bool:
@@ -296,13 +292,8 @@ def _is_missed(context: PlanningContext, plan: Plan, failed: Member) -> bool:
 
 def _repeats(plan: Plan, refusals: Sequence[UnavailableOffering]) -> bool:
     """Whether VMs are being created, and the plan asks only for what was refused."""
-    is_retry = (any(_tries(step, refusal) for refusal in refusals) for step in plan.creates)
+    is_retry = (any(tries(step, refusal) for refusal in refusals) for step in plan.creates)
     return bool(refusals and (plan.creates or plan.creating) and all(is_retry))
-
-
-def _tries(step: Create, refusal: UnavailableOffering) -> bool:
-    is_in_place = refusal.zone in {None, place_of(step.zone, step.fault_domain)}
-    return is_in_place and refusal.size.lower() == step.size.lower()
 
 
 def _is_explained(plan: Plan) -> bool:

@@ -13,7 +13,7 @@ from controller.core.autoscale.counts import with_counts
 from controller.core.disruption import disruption_notes
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import out_of_service
-from controller.core.model import tag_values, unavailable_offerings
+from controller.core.model import unavailable_offerings
 from controller.core.model.availability import (
     LEAVING,
     AvailabilitySource,
@@ -25,14 +25,13 @@ from controller.core.model.availability import (
 from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
-from controller.core.model.observed import Memory
 from controller.core.model.phrases import counted, some
 from controller.core.model.pools import assign_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
-from controller.core.model.tags import UNAVAILABLE_SIZES
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
+from controller.core.status.failing_creations import lasting_refusal, recorded_refusals
 from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
 
@@ -41,7 +40,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from controller.core.model.disruptions import Disruption
-    from controller.core.model.observed import Member, Observed, UnavailableOffering
+    from controller.core.model.observed import Member, Observed
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
@@ -73,9 +72,6 @@ _BEHIND_OTHERS = frozenset(
     }
 )
 """Waits that end only when the work on another VM does."""
-
-REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD})
-"""Waits for the next attempt at a creation that Azure has refused."""
 
 _NEEDS_PERSON = {
     Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
@@ -165,7 +161,7 @@ def find_mismatches(
         *_left_to_person(observed, plan),
         *_without_progress(observed, plan),
         *_endless_creations(observed, plan),
-        *_long_without_capacity(fleet, observed, plan, running),
+        *_failing_creations(fleet, observed, plan, running),
         *_fixed(fleet, observed),
         *_outdated(fleet, observed, plan),
         *_outside(existing, observed),
@@ -303,10 +299,8 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
         is_pending_in_place = first.stage is Stage.PENDING and first.action is not Action.REPLACE
-        # After repeated refusals, the other work may be attempts without an end.
-        keeps_failing = sum(refusal.failures for refusal in _refusals(observed)) > 1
         stall = _stall_of(first, first.waits, observed.observed_at)
-        yield replace(stall, ends_with_vm=is_pending_in_place and not keeps_failing)
+        yield replace(stall, ends_with_vm=is_pending_in_place)
 
 
 def _may_be_spared(plan: Plan) -> set[str]:
@@ -322,7 +316,7 @@ def _may_be_moved(observed: Observed, plan: Plan) -> set[str]:
     """Return the VMs that may go without their work, because a scale-in gives their pool a VM in an emptier domain."""
     pools = {step.pool for step in plan.creates if step.reason is Reason.SCALE_IN}
     # After a refusal, the creation is only another attempt.
-    if not pools or _refusals(observed):
+    if not pools or recorded_refusals(observed):
         return set()
     waiting = (work for work in plan.disruptions if work.pool in pools)
     return {work.instance for work in waiting if work.waits and work.waits.reason in _BEHIND_OTHERS}
@@ -352,32 +346,21 @@ def _endless_creations(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         yield Mismatch(Prevented.STUCK.value, words, stalls=True)
 
 
-def _long_without_capacity(
+def _failing_creations(
     fleet: Fleet, observed: Observed, plan: Plan, running: Running
 ) -> Iterator[Mismatch]:
-    """VMs are missing, and Azure has refused them so often that a person should look. Evenkeel keeps trying."""
+    """Missing VMs or successors whose creation keeps failing."""
     is_short = len(running.certain) + len(running.unconfirmed) < plan.desired
     # The VM of a higher slot may still run in place of the missing one.
     is_short |= fleet.identity is not None
-    is_trying = plan.creating or plan.creates
-    if not (is_short and (is_trying or any(found.reason in REFUSED for found in plan.obstacles))):
-        return
-    for refusal in _refusals(observed):
-        is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
-        if is_old and unavailable_offerings.is_for_capacity(refusal.code):
-            place = unavailable_offerings.describe(refusal.zone)
-            words = f"no capacity for {refusal.size}{place}, {refusal.failures} times in a row"
-            yield Mismatch(Prevented.NO_CAPACITY.value, words, stalls=True)
-            return
-
-
-def _refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
-    """Return the failed creations that the scale set records."""
-    now = observed.observed_at
-    recorded = unavailable_offerings.decode(tag_values.read(observed, UNAVAILABLE_SIZES), now)
-    # The tag still has a refusal in the pass that sees a new VM run in spite of it.
-    current = unavailable_offerings.in_effect(Memory(unavailable=recorded), observed, now)
-    return (*current.unavailable, *current.half_open)
+    if refusal := lasting_refusal(observed, plan, is_short=is_short):
+        place = unavailable_offerings.describe(refusal.zone)
+        what = f"{refusal.size}{place}, {refusal.failures} times in a row"
+        if refusal.code == unavailable_offerings.HUNG:
+            words = f"Azure did not finish creating a VM of size {what}; check the activity log"
+            yield Mismatch(Reason.FAILED_CREATE.value, words, stalls=True)
+        else:
+            yield Mismatch(Prevented.NO_CAPACITY.value, f"no capacity for {what}", stalls=True)
 
 
 def _stall_of(work: Disruption, waits: Blocked, now: datetime) -> Mismatch:

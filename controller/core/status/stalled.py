@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.conditions import OBSERVE_ONLY, ROLLED_BACK, Condition, ConditionStatus
 from controller.core.model.events import EventReason
-from controller.core.model.reasons import SELF_ENDING, Prevented
+from controller.core.model.reasons import REFUSED, SELF_ENDING, Prevented
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import rollout_notes
 from controller.core.status.lasting_waits import awaits_job, goes_on, replaced_later
@@ -14,7 +14,6 @@ from controller.core.status.spec_match import (
     APPROVAL_NEEDED,
     DRAINED,
     INSTANCES_NEED_PERSON,
-    REFUSED,
     UNHEALTHY,
     is_moving,
     keeps_changing,

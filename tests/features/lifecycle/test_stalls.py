@@ -272,3 +272,29 @@ def test_endless_creation_stalls(edit: dict[str, Any]) -> None:
     web.run(10)
     assert (web.stalled, web.sent("delete")) == ("Stuck", [])
     assert f"Azure does not finish creating {vm(4)}" in web.said
+
+
+@pytest.mark.parametrize("outcome", [CreationOutcome.STUCK, CreationOutcome.ALLOCATION_FAILED])
+@pytest.mark.parametrize("work", ["replacement", "scale-out"])
+def test_attempts_are_no_progress(work: str, outcome: CreationOutcome) -> None:
+    """Each single pass reports creations that have failed for long, until one succeeds."""
+    web = RunningFleet()
+    web.skip(40)
+    web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
+    if work == "replacement":
+        web.ask(vm(2))
+    else:
+        web.edit(replicas=4)
+
+    def stall_of_single_pass() -> str | None:
+        web.skip(5)
+        web.new_process()
+        web.one_pass()
+        return web.stalled
+
+    stalls = [stall_of_single_pass() for _ in range(45)]
+    assert stalls[:2] == [None, None]
+    assert all(stalls[16:]), stalls
+    web.scenario(creations=())
+    web.converge()
+    assert web.stalled is None

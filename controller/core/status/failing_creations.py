@@ -1,0 +1,120 @@
+"""Finds creations that have failed for so long that a person should look. Evenkeel keeps trying.
+
+Each attempt looks like progress in its plan. The scale set records the failures before it, so a single pass knows them too.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.model import tag_values, unavailable_offerings
+from controller.core.model.disruptions import Stage
+from controller.core.model.observed import Memory
+from controller.core.model.reasons import REFUSED, Reason
+from controller.core.model.steps import Create
+from controller.core.model.tags import UNAVAILABLE_SIZES
+from controller.core.model.unavailable_offerings import HUNG, covers, is_for_capacity, place_of
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.model.observed import Observed, UnavailableOffering
+    from controller.core.model.steps import Plan
+
+
+def recorded_refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
+    """Return the failed creations that the scale set records, and that still restrict a plan."""
+    # The tag still has a refusal in the pass that sees a new VM run in spite of it.
+    current = unavailable_offerings.in_effect(_recorded(observed), observed, observed.observed_at)
+    return (*current.unavailable, *current.half_open)
+
+
+def _recorded(observed: Observed) -> Memory:
+    value = tag_values.read(observed, UNAVAILABLE_SIZES)
+    return Memory(unavailable=unavailable_offerings.decode(value, observed.observed_at))
+
+
+def lasting_refusal(
+    observed: Observed, plan: Plan, *, is_short: bool
+) -> UnavailableOffering | None:
+    """Return the series of failures that keeps a fleet from a VM that it needs. ``is_short``: it has too few VMs."""
+    refusals = recorded_refusals(observed)
+    full = [
+        refusal
+        for refusal in refusals
+        if is_for_capacity(refusal.code)
+        and unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
+    ]
+    is_delayed = any(blocked.reason in REFUSED for blocked in plan.obstacles)
+    if full and is_short and (plan.creating or plan.creates or is_delayed):
+        return full[0]
+    lasting = [*full, *_repeated_hangs(observed, refusals)]
+    if not (lasting and only_creates(plan)):
+        return None
+    attempts = _refusals_of_attempts(observed, plan, lasting)
+    if attempts:
+        return attempts[0] if all(attempts) else None
+    delays = (refusal for refusal in lasting if refusal.until > observed.observed_at)
+    return next(delays, None) if is_delayed and is_short else None
+
+
+def _repeated_hangs(
+    observed: Observed, refusals: Sequence[UnavailableOffering]
+) -> list[UnavailableOffering]:
+    """Return the sizes whose creations have hung twice in a row, unless a VM was created since.
+
+    They count for all zones, because trying each of these would take hours.
+    """
+    hung_at = [
+        refusal.until - unavailable_offerings.delay(refusal.failures)
+        for refusal in refusals
+        if refusal.code == HUNG
+    ]
+    if not hung_at or unavailable_offerings.has_new_vm(observed.managed, max(hung_at)):
+        return []
+    return [
+        replace(refusal, zone=None)
+        for refusal in (*refusals, *_recorded(observed).unavailable)
+        if refusal.code == HUNG and refusal.failures > 1
+    ]
+
+
+def only_creates(plan: Plan) -> bool:
+    """Whether no work is in flight, and no step does more than create a VM or delete one whose creation has failed."""
+    return not any(work.is_in_flight for work in plan.disruptions) and all(
+        isinstance(step, Create) or step.reason is Reason.FAILED_CREATE for step in plan.steps
+    )
+
+
+def _refusals_of_attempts(
+    observed: Observed, plan: Plan, refusals: Sequence[UnavailableOffering]
+) -> list[UnavailableOffering | None]:
+    """Return the refusal that each creation tries again, or None for one that tries something else."""
+    repeated = [[refusal for refusal in refusals if tries(step, refusal)] for step in plan.creates]
+    names = plan.creating if plan.creating or plan.creates else _around_attempts(plan)
+    repeated += [
+        [refusal for refusal in refusals if covers(refusal, observed.catalog, member)]
+        for member in observed.owned
+        if member.name in names
+    ]
+    return [found[0] if found else None for found in repeated]
+
+
+def _around_attempts(plan: Plan) -> list[str]:
+    """Return the VMs whose successors are requested in the next pass, or else the failed successors that are deleted."""
+    waiting = [
+        work for work in plan.disruptions if work.action is Action.REPLACE and work.is_outstanding
+    ]
+    marked = [
+        work.instance for work in waiting if work.stage is Stage.MARKED and not work.successor
+    ]
+    return marked or list(plan.victims if waiting else ())
+
+
+def tries(step: Create, refusal: UnavailableOffering) -> bool:
+    """Whether a creation asks for the size and the place that were refused."""
+    is_in_place = refusal.zone in {None, place_of(step.zone, step.fault_domain)}
+    return is_in_place and refusal.size.lower() == step.size.lower()
