@@ -230,13 +230,13 @@ def test_restart_of_two_voters_stalls_last() -> None:
     web.until(lambda: web.stalled == "Quorum", 10)
 
 
-def test_hung_creations_beside_waiting_restart() -> None:
-    """A replacement whose creations keep hanging stalls its fleet, also beside an operation that two voters cannot afford."""
+def test_hung_creations_hide_no_waiting_restart() -> None:
+    """A replacement whose creations keep hanging does not hide an operation that two voters cannot afford."""
     web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"})
     web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 99, at=web.region.clock.elapsed),))
     web.ask(vm(2))
     web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
-    web.until(lambda: web.stalled == "FailedCreate", 90)
+    web.until(lambda: web.stalled == "Quorum", 90)
 
 
 def test_warm_vm_may_take_a_place() -> None:
