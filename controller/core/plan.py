@@ -64,7 +64,7 @@ from controller.core.zone_loss import spare, tagging
 from controller.core.zone_loss.lost import find_lost
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -130,10 +130,15 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     finished = with_companions(context, plan_assembly.finish(context, draft, approval))
     if goes_on(finished, now):
         finished = rollout_notes.without_stuck(context, finished)
+
+    def context_without(gone: Collection[str]) -> PlanningContext:
+        members = tuple(member for member in observed.members if member.name not in gone)
+        return observe_context(fleet, replace(observed, members=members), memory, now)
+
     return replace(
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
-        surplus_has_failed=surplus_has_failed(context, finished),
+        surplus_has_failed=surplus_has_failed(context, finished, context_without),
         # Other plans ask for no approval, which must not end the wait for one.
         scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",
         hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),

@@ -5,7 +5,6 @@ The edit is approved, not the victims of one pass, so the answer follows from th
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -38,7 +37,7 @@ from controller.core.protection.requested_removal import (
 from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Collection, Mapping
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -49,10 +48,7 @@ if TYPE_CHECKING:
 @once_per_context
 def needed_approval(context: PlanningContext) -> Approval | None:
     """Return the approval that the VMs which the spec removes need, given or not; None if they need none."""
-    return _approval_to_remove(context, requested_removal(context), size_before(context))
-
-
-def _approval_to_remove(context: PlanningContext, removed: int, members: int) -> Approval | None:
+    removed, members = requested_removal(context), size_before(context)
     fleet, now, used = context.fleet, context.now, read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
@@ -78,27 +74,33 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
     return needed is not None and needed.holds_scale_in and not needed.given
 
 
-def surplus_has_failed(context: PlanningContext, plan: Plan) -> bool:
-    """Whether an approval is asked for only because of failed creations, which are deleted without one."""
-    if not (plan.awaits_approval and 0 < plan.desired < plan.observed) or context.by_phase.outside:
+def surplus_has_failed(
+    context: PlanningContext,
+    plan: Plan,
+    context_without: Callable[[Collection[str]], PlanningContext],
+) -> bool:
+    """Whether an approval is asked for only because of failed creations, which are deleted without one.
+
+    ``context_without`` returns the input that the plan would have if some VMs were gone.
+    """
+    if not (plan.approval and plan.awaits_approval and 0 < plan.desired < plan.observed):
         return False
     kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
     if not plan.held:
         # The approval would delete nothing, and what keeps a failed creation is reported itself.
         kept -= {blocked.instance for blocked in plan.obstacles}
-    going = Counter(
-        context.pools[vm.name].name
+    going = {
+        vm.name
         for vm in context.by_phase.failed
         if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
-        if context.counts(vm) and vm.name not in kept and context.pools[vm.name].wanted.desired
-    )
-    # A failure makes up only for the surplus of its own pool.
-    failed = (going & context.surplus()).total()
-    removed, members = max(0, requested_removal(context) - failed), size_before(context) - failed
-    # The wait of a large removal is recorded, and outlasts smaller numbers.
-    if removed and plan.approval and (plan.approval.in_large_removal or context.observed.others):
+        if vm.name not in kept and context.pools[vm.name].wanted.desired
+    }
+    if not going:
         return False
-    return failed > 0 and _approval_to_remove(context, removed, members) is None
+    after = context_without(going)
+    # This plan records the wait of a large removal, and that outlasts smaller numbers.
+    is_recorded = plan.approval.in_large_removal or context.observed.others
+    return not (needed_approval(after) or (is_recorded and requested_removal(after)))
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
