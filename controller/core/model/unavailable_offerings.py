@@ -118,6 +118,11 @@ def delay(failures: int) -> timedelta:
     return min(LONGEST_DELAY, FIRST_DELAY * (1 << min(failures - 2, 10)))
 
 
+def last_failure(refusal: UnavailableOffering) -> datetime:
+    """Return when the last creation of a series failed."""
+    return refusal.until - delay(refusal.failures)
+
+
 def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
     """Add a failed creation to the memory.
 
@@ -130,7 +135,7 @@ def learn(memory: Memory, failed: FailedCreation, now: datetime) -> Memory:
         (one for one in (*memory.unavailable, *memory.half_open) if _key(one) == _key(new)), None
     )
     if known is not None:
-        if (failed.requested_at or failed_at) <= known.until - delay(known.failures):
+        if (failed.requested_at or failed_at) <= last_failure(known):
             return memory
         failures = known.failures + 1
         new = replace(new, failures=failures, until=failed_at + delay(failures))
@@ -312,7 +317,7 @@ def half_open_for(
 
 def _is_available_again(one: UnavailableOffering, observed: Observed) -> bool:
     """Whether a new VM runs. One from just before the failure shows that the template works, but may have got the last room."""
-    failed_at = one.until - delay(one.failures)
+    failed_at = last_failure(one)
     return any(
         member.instance.provisioning_state is ProvisioningState.SUCCEEDED
         and member.instance.power_state is PowerState.RUNNING
@@ -325,7 +330,7 @@ def _is_available_again(one: UnavailableOffering, observed: Observed) -> bool:
 def is_scarce(memory: Memory, observed: Observed, place: str | None) -> bool:
     """Whether a place has lacked capacity for some size, and no VM of any size has been created there since."""
     failures = [
-        refusal.until - delay(refusal.failures)
+        last_failure(refusal)
         for refusal in (*memory.unavailable, *memory.half_open)
         if refusal.zone == place and is_for_capacity(refusal.code)
     ]

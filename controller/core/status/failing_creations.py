@@ -15,7 +15,13 @@ from controller.core.model.observed import Memory
 from controller.core.model.reasons import REFUSED, Reason
 from controller.core.model.steps import Create
 from controller.core.model.tags import UNAVAILABLE_SIZES
-from controller.core.model.unavailable_offerings import HUNG, covers, is_for_capacity, place_of
+from controller.core.model.unavailable_offerings import (
+    HUNG,
+    covers,
+    is_for_capacity,
+    last_failure,
+    place_of,
+)
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -54,6 +60,9 @@ def lasting_refusal(
     lasting = [*full, *_repeated_hangs(observed, refusals)]
     if not (lasting and only_creates(plan)):
         return None
+    # A VM that was created since, of whichever size and wherever, is progress.
+    if unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals))):
+        return None
     attempts = _refusals_of_attempts(observed, plan, lasting)
     if attempts:
         return attempts[0] if all(attempts) else None
@@ -64,16 +73,8 @@ def lasting_refusal(
 def _repeated_hangs(
     observed: Observed, refusals: Sequence[UnavailableOffering]
 ) -> list[UnavailableOffering]:
-    """Return the sizes whose creations have hung twice in a row, unless a VM was created since.
-
-    They count for all zones, because trying each of these would take hours.
-    """
-    hung_at = [
-        refusal.until - unavailable_offerings.delay(refusal.failures)
-        for refusal in refusals
-        if refusal.code == HUNG
-    ]
-    if not hung_at or unavailable_offerings.has_new_vm(observed.managed, max(hung_at)):
+    """Return the sizes whose creations have hung twice in a row. They count for all zones, because trying each takes hours."""
+    if not any(refusal.code == HUNG for refusal in refusals):
         return []
     return [
         replace(refusal, zone=None)
