@@ -57,7 +57,7 @@ def _refusals(memory: Memory, substitutes: list[Member]) -> Iterator[datetime]:
         if failure and failure.at and unavailable_offerings.is_for_capacity(failure.code):
             yield failure.at
         for refusal in (*memory.unavailable, *memory.half_open):
-            refused_at = refusal.until - unavailable_offerings.delay(refusal.failures)
+            refused_at = unavailable_offerings.last_failure(refusal)
             is_beside = vm.created_at is not None and vm.created_at <= refused_at
             is_alike = refusal.size.lower() == vm.size.lower()
             if is_beside and is_alike and unavailable_offerings.is_for_capacity(refusal.code):
