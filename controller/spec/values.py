@@ -359,6 +359,10 @@ class ScaleIn:
     quiet_seconds: int = 120
     deallocates: bool = False
 
+    def names(self, vm: str) -> bool:
+        """Whether ``remove`` has the name of a VM."""
+        return vm.lower() in map(str.lower, self.remove)
+
 
 @dataclass(frozen=True, slots=True)
 class Override:

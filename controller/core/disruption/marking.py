@@ -29,7 +29,7 @@ from controller.core.model.reasons import Blocked, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.placement import proven_surge
 from controller.core.placement.vacated import read_vacated
-from controller.core.scaling.substitutes import find_doubles
+from controller.core.scaling.substitutes import is_shrinking
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -173,7 +173,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             surplus[pool] -= 1
             room.subtract(() if is_extra else (pool, None))
             # A VM that an edit has made surplus is no surge while another pool lacks one. It waits for the work there.
-            if lacking and not is_extra and _is_shrinking(context, pool):
+            if lacking and not is_extra and is_shrinking(context, pool):
                 lacking, room[None] = lacking - 1, room[None] + 1
         elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
             others.append(work)
@@ -189,12 +189,6 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
-
-
-def _is_shrinking(context: PlanningContext, name: str) -> bool:
-    """Whether a pool has too many VMs even without successors and substitutes."""
-    members = [vm for vm in context.by_phase.active if context.pools[vm.name].name == name]
-    return context.surplus()[name] > len(find_doubles(context, members))
 
 
 def _surge(context: PlanningContext, pool: Pool) -> int:

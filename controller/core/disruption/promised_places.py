@@ -22,7 +22,7 @@ from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, failures, members, outage, second_try
-from controller.core.scaling.substitutes import find_doubles
+from controller.core.scaling.substitutes import find_doubles, is_shrinking
 from controller.core.stateful.names import has_surplus_slot
 from providers.base import Priority
 
@@ -71,7 +71,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         # No scale-in will come first: the floor keeps the VMs that work while this one may not.
         if found or _surplus(context, context.pools[member.name]):
             return found or _lacks_move(context, member)
-    return context.cached(
+    return _named_first(context, member) or context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
@@ -327,6 +327,27 @@ def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     )
 
 
+def _named_first(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a scale-in is to delete a VM of ``scaleIn.remove``. It would stay in the place of this one."""
+    named = _named_victims(context).get(context.pools[member.name].name)
+    if not named or member.name in named:
+        return None
+    return Blocked(Prevented.BUDGET, f"a scale-in comes first, to delete {named[0]}")
+
+
+@once_per_context
+def _named_victims(context: PlanningContext) -> Mapping[str, Sequence[str]]:
+    """Return the VMs of ``scaleIn.remove`` that may be deleted, by the name of each pool that has too many."""
+    scale_in = context.fleet.scale_in
+    named = [vm for vm in context.by_phase.active if scale_in.names(vm.name)]
+    free = [vm for vm in named if context.blockers.may_delete(vm.name)]
+    return {
+        pool.name: [vm.name for vm in context.members_of(pool, free)]
+        for pool in context.fleet.pools
+        if free and is_shrinking(context, pool.name)
+    }
+
+
 def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has too many VMs even without substitutes, and its scale-in leaves no Regular VM beyond ``baseRegular``."""
     if pool.spot is None:
@@ -337,8 +358,8 @@ def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
     regular = sum(
         vm.instance.priority is Priority.REGULAR for vm in members if vm.name not in leaving
     )
-    is_shrinking = len(members) - len(doubles) > pool.count
-    return is_shrinking and regular <= min(pool.spot.base_regular, pool.count)
+    has_too_many = len(members) - len(doubles) > pool.count
+    return has_too_many and regular <= min(pool.spot.base_regular, pool.count)
 
 
 def _offers(context: PlanningContext, pool: Pool) -> PoolOfferings:

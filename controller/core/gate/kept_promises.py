@@ -127,14 +127,13 @@ def for_scale_in_of(
         for name in for_scale_in(fleet, context.topology, active).eligible
         if name not in failing
     ]
-    named = {name.lower() for name in fleet.scale_in.remove}
     helpers = find_helpers(context, [vm for vm in active if vm.name not in replaced])
     working = [member.name for member in active if context.health[member.name] is Answer.YES]
     newest = max(working, default="")
     places = {
         member.name: (_pool_name(context, member), context.topology.domain_of(member))
         for member in active
-        if member.name.lower() not in named and member.name not in helpers
+        if not context.fleet.scale_in.names(member.name) and member.name not in helpers
         if not is_broken(context, member) or (member.name > newest and _is_young(context, member))
     }
     return KeptPromises(
@@ -150,7 +149,6 @@ def for_scale_in_of(
 def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
     """Return the surplus VMs that were created for one which stays. The scale-in deletes them whatever their domains."""
     leaving, found = being_replaced(context), set[str]()
-    named = {name.lower() for name in context.fleet.scale_in.remove}
     for pool in context.fleet.pools:
         members = context.members_of(pool, vms)
         surplus = len(members) - pool.count
@@ -158,7 +156,11 @@ def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
         staying = {
             vm.name
             for vm in (members if doubles else ())
-            if not (vm.name in leaving or vm.name.lower() in named or is_broken(context, vm))
+            if not (
+                vm.name in leaving
+                or context.fleet.scale_in.names(vm.name)
+                or is_broken(context, vm)
+            )
         }
         found.update([name for name, stays in doubles.items() if stays in staying][:surplus])
     return found

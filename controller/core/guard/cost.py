@@ -66,11 +66,10 @@ def given_up_places(fleet: Fleet, observed: Observed, plan: Plan) -> list[Member
     victims = {victim.instance for step in steps for victim in step.victims}
     staying = (vm for vm in observed.owned if vm.name not in victims)
     filled = {name for vm in staying for name in _places_of(vm)}
-    named = {name.lower() for name in fleet.scale_in.remove}
     return [
         vm
         for vm in observed.owned
-        if vm.name in victims and not (_places_of(vm) & filled or vm.name.lower() in named)
+        if vm.name in victims and not (_places_of(vm) & filled or fleet.scale_in.names(vm.name))
         if vm.instance.zone not in fleet.placement.excluded
     ]
 

@@ -107,9 +107,8 @@ def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
     )
     if not deleted or max(places.values(), default=0) > 1:
         return
-    named = {name.lower() for name in fleet.scale_in.remove}
     for group in (None, *fleet.pools):
-        present = [vm for vm in _of_pool(vms, group) if vm.name.lower() not in named]
+        present = [vm for vm in _of_pool(vms, group) if not fleet.scale_in.names(vm.name)]
         before, needed = _spread(fleet, present), _needed(fleet, group)
         left = _survivors(_spread(fleet, (vm for vm in present if vm.name not in deleted)))
         count = (group or fleet).count
@@ -121,7 +120,7 @@ def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
 def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     """Whether a pool gets VMs only in domains that have too few for the promise of its count, so that it may exceed the count."""
     group, vms = None if fleet.quorum else pool, observed.owned
-    needed, named = _needed(fleet, group), {name.lower() for name in fleet.scale_in.remove}
+    needed = _needed(fleet, group)
     sharing = fleet.pools if fleet.quorum else [pool]
     wanted = sum(min(len(_of_pool(vms, other)), other.count) for other in sharing)
     # A scale-in whose surplus went before its move has stored the earlier size.
@@ -134,7 +133,7 @@ def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     if not needed or not (has_shrunk or len(_of_pool(vms, group)) > wanted):
         return False
     # The VMs of other pools in a domain may be those that leave.
-    kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name.lower() not in named)
+    kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and not fleet.scale_in.names(vm.name))
     marked = _marked(observed)
     present = _spread(fleet, (vm for vm in kept if vm.name not in marked))
     new = Counter(

@@ -47,12 +47,12 @@ def deleted_disks(proposal: Proposal) -> Iterator[str]:
     if not plan.deletes:
         return
     listed = read_list(observed, "evenkeel-warm")
-    kept, named = set(_KEPT.findall(listed)), {name.lower() for name in fleet.scale_in.remove}
+    kept = set(_KEPT.findall(listed))
     names = _removed(plan, Reason.SCALE_IN) if fleet.scale_in.deallocates else set()
     warm = _removed(plan, Reason.WARM_POOL)
     names |= {name for name in warm if name.rpartition("-")[2].lstrip("0") in kept}
     for name in sorted(names):
-        if name.lower() not in named:
+        if not fleet.scale_in.names(name):
             yield f"{name} would be deleted, but its disks are to be kept"
 
 

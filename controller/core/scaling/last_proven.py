@@ -35,9 +35,10 @@ class LastProven:
 
 def guards(context: PlanningContext) -> list[LastProven]:
     """Return the rule of each pool with a rollout in its steps. VMs that the spec names will not stay."""
-    named = {name.lower() for name in context.fleet.scale_in.remove}
     return [
-        LastProven(frozenset(name for name in source.proven if name.lower() not in named))
+        LastProven(
+            frozenset(name for name in source.proven if not context.fleet.scale_in.names(name))
+        )
         for pool in context.fleet.pools
         if pool.count and (source := context.decisions.sources.get(pool.name)) and source.proven
     ]

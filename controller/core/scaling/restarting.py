@@ -30,7 +30,7 @@ class NotRestarting:
         """Why a VM is kept; None if it may be deleted."""
         context, name = self.context, member.name
         record = context.disruption_records.get(name)
-        is_named = name.lower() in map(str.lower, context.fleet.scale_in.remove)
+        is_named = context.fleet.scale_in.names(name)
         if record is None or is_named or context.pools[name].count == 0:
             return None
         # A VM that is changed in place goes on serving.

@@ -54,6 +54,12 @@ def are_all_surplus(context: PlanningContext, active: Sequence[Member]) -> bool:
     )
 
 
+def is_shrinking(context: PlanningContext, pool: str) -> bool:
+    """Whether a pool has too many VMs even without successors and substitutes."""
+    members = [vm for vm in context.by_phase.active if context.pools[vm.name].name == pool]
+    return context.surplus()[pool] > len(find_doubles(context, members))
+
+
 def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:
     """Return the VMs that share their place with another one, each with the name of the one that stays.
 
@@ -92,12 +98,11 @@ def _kept(
     first, stays = next(iter(doubles.items()))
     words = f"the surplus VM is {first}, whose place {stays} has; to delete this one instead, name it in scaleIn.remove"
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)
-    named = {name.lower() for name in context.fleet.scale_in.remove}
     for member in members:
         is_excluded = member.instance.zone in context.fleet.placement.excluded
         # An adopted VM goes only by a replacement, if ``adoptionPolicy`` allows one.
         may_give_way = member.name in doubles or (member.owned and not member.adopted)
         is_given_up = is_excluded and may_give_way and member.name not in doubles.values()
         is_double = member.name in doubles and not is_off_on_purpose(context, member)
-        if not (is_double or is_given_up or member.name.lower() in named):
+        if not (is_double or is_given_up or context.fleet.scale_in.names(member.name)):
             yield member.name, blocker

@@ -113,7 +113,7 @@ def names_to_read(fleet: Fleet, observed: Observed) -> Iterator[str]:
 
 def is_named(fleet: Fleet, member: Member) -> bool:
     """Whether ``scaleIn.remove`` names a VM."""
-    return member.name.lower() in map(str.lower, fleet.scale_in.remove)
+    return fleet.scale_in.names(member.name)
 
 
 def is_deallocated(member: Member) -> bool:

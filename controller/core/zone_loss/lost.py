@@ -54,9 +54,10 @@ def find_lost(context: PlanningContext) -> frozenset[str]:
                 for one in down
                 if one.name not in covered and not _original_serves(context, one)
             )
-    named = {name.lower() for name in context.fleet.scale_in.remove}
     return frozenset(
-        one.name for one in found if context.pools[one.name].count and one.name.lower() not in named
+        one.name
+        for one in found
+        if context.pools[one.name].count and not context.fleet.scale_in.names(one.name)
     )
 
 

@@ -38,12 +38,11 @@ def without_suspect_zone(context: PlanningContext) -> PlanningContext:
     if suspect is None:
         return context
     blocker = DeletionBlocker(Prevented.ZONE_SUSPECT, outage.suspect_words(context, suspect))
-    named = {name.lower() for name in context.fleet.scale_in.remove}
     kept = {
         member.name: blocker
         for member in context.by_phase.active
         if member.instance.zone == suspect and context.pools[member.name].count
-        if member.name.lower() not in named
+        if not context.fleet.scale_in.names(member.name)
     }
     eligible = tuple(zone for zone in topology.eligible if zone != suspect)
     return replace(

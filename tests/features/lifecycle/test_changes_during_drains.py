@@ -698,3 +698,17 @@ def test_silent_vm_takes_no_other_successor() -> None:
     web.run(20)
 
     assert fullest[0] in web.names("delete")
+
+
+@pytest.mark.parametrize("head_start", [0, 1])
+@pytest.mark.parametrize(
+    "update", [None, quick(maxSurge=0, maxUnavailable=1)], ids=["surge", "no surge"]
+)
+def test_named_vm_is_no_successor(update: dict[str, Any] | None, head_start: int) -> None:
+    """A scale-in deletes the VM that it names, although another one of that zone is replaced at the same time."""
+    web = RunningFleet(replicas=4, drain={"timeoutMinutes": 3}, update=update)
+    web.ask(vm(1))
+    web.run(head_start)
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.converge()
+    assert list(web.vms) == [vm(2), vm(3), vm(5)]
