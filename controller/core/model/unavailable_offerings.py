@@ -389,11 +389,16 @@ def applies_to(
 ) -> bool:
     """Whether a failure applies to a VM with these properties."""
     same_place = one.zone in {None, zone} and one.priority in {None, priority}
-    same_template = one.template in {"", _digits(template)}
+    same_template = is_for_template(one, template)
     # What a proximity placement group lacks is only there; what the region lacks is there, too.
     outside = not one.within and not within.startswith(_RESERVED)
     same_place = same_place and (outside or one.within == within)
     return same_place and same_template and _applies_to_size(one, size, catalog)
+
+
+def is_for_template(refusal: UnavailableOffering, fingerprint: str | None) -> bool:
+    """Whether a failure applies to this template, or to all."""
+    return refusal.template in {"", _digits(fingerprint)}
 
 
 def covers(refusal: UnavailableOffering, catalog: Catalog | None, member: Member) -> bool:

@@ -19,6 +19,7 @@ from controller.core.model.unavailable_offerings import (
     HUNG,
     covers,
     is_for_capacity,
+    is_for_template,
     last_failure,
     place_of,
 )
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.observed import Observed, UnavailableOffering
     from controller.core.model.steps import Plan
+    from controller.spec.values import Fleet, Pool
 
 
 def recorded_refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
@@ -44,7 +46,7 @@ def _recorded(observed: Observed) -> Memory:
 
 
 def lasting_refusal(
-    observed: Observed, plan: Plan, *, is_short: bool
+    fleet: Fleet, observed: Observed, plan: Plan, *, is_short: bool
 ) -> UnavailableOffering | None:
     """Return the series of failures that keeps a fleet from a VM that it needs. ``is_short``: it has too few VMs."""
     refusals = recorded_refusals(observed)
@@ -57,8 +59,12 @@ def lasting_refusal(
     is_delayed = any(blocked.reason in REFUSED for blocked in plan.obstacles)
     if full and is_short and (plan.creating or plan.creates or is_delayed):
         return full[0]
-    lasting = [*full, *_repeated_hangs(observed, refusals)]
-    if not (lasting and only_creates(plan)):
+    lasting = [
+        refusal
+        for refusal in (*full, *_repeated_hangs(observed, refusals))
+        if any(_asks_for(pool, refusal) for pool in fleet.pools)
+    ]
+    if not (lasting and only_creates(plan)) or _may_try_another_size(fleet, plan, refusals):
         return None
     # A VM that was created since, of whichever size and wherever, is progress.
     if unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals))):
@@ -68,6 +74,28 @@ def lasting_refusal(
         return attempts[0] if all(attempts) else None
     delays = (refusal for refusal in lasting if refusal.until > observed.observed_at)
     return next(delays, None) if is_delayed and is_short else None
+
+
+def _asks_for(pool: Pool, refusal: UnavailableOffering) -> bool:
+    """Whether a pool still has the size and the template that have failed."""
+    has_size = refusal.size.lower() in _sizes(pool)
+    return has_size and is_for_template(refusal, pool.template.fingerprint)
+
+
+def _sizes(pool: Pool) -> set[str]:
+    return {size.name.lower() for size in pool.sizes}
+
+
+def _may_try_another_size(
+    fleet: Fleet, plan: Plan, refusals: Sequence[UnavailableOffering]
+) -> bool:
+    """Whether the next pass chooses the size of a successor, and its pool has one that was not refused."""
+    if plan.creating or plan.creates:
+        return False
+    names = _around_attempts(plan)
+    pools = {work.pool for work in plan.disruptions if work.instance in names}
+    refused = {refusal.size.lower() for refusal in refusals}
+    return any(_sizes(pool) - refused for pool in fleet.pools if pool.name in pools)
 
 
 def _repeated_hangs(

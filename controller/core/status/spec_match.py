@@ -355,7 +355,7 @@ def _failing_creations(
     is_short = len(running.certain) + len(running.unconfirmed) < plan.desired
     # The VM of a higher slot may still run in place of the missing one.
     is_short |= fleet.identity is not None
-    if refusal := lasting_refusal(observed, plan, is_short=is_short):
+    if refusal := lasting_refusal(fleet, observed, plan, is_short=is_short):
         place = unavailable_offerings.describe(refusal.zone)
         what = f"{refusal.size}{place}, {refusal.failures} times in a row"
         if refusal.code == unavailable_offerings.HUNG:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -480,3 +480,32 @@ def test_moved_lone_vm_needs_no_restart() -> None:
 
     web.converge()
     assert vm(1) not in web.vms
+
+
+@pytest.mark.parametrize(
+    ("outcome", "edit"),
+    [
+        (CreationOutcome.STUCK, {"image": NEW}),
+        (CreationOutcome.STUCK, {"sizes": ["Standard_D2as_v5"]}),
+        (CreationOutcome.ALLOCATION_FAILED, {"sizes": ["Standard_D2as_v5"]}),
+        (CreationOutcome.ALLOCATION_FAILED, {"sizes": ["Standard_D2s_v5", "Standard_D2as_v5"]}),
+    ],
+)
+def test_edit_ends_stall_of_creations(outcome: CreationOutcome, edit: dict[str, Any]) -> None:
+    """Failed creations stall no single pass once the spec asks for something that has not failed."""
+    web = RunningFleet()
+    web.skip(40)
+    web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
+    web.ask(vm(2))
+
+    def stall_of_single_pass() -> str | None:
+        web.skip(5)
+        web.new_process()
+        web.one_pass()
+        return web.stalled
+
+    assert [stall_of_single_pass() for _ in range(32)][-1]
+    web.scenario(creations=())
+    web.edit(**edit)
+    assert [stall_of_single_pass() for _ in range(10)] == [None] * 10
+    assert vm(2) not in web.vms
