@@ -121,9 +121,10 @@ def only_creates(plan: Plan) -> bool:
 def _refusals_of_attempts(
     observed: Observed, plan: Plan, refusals: Sequence[UnavailableOffering]
 ) -> list[UnavailableOffering | None]:
-    """Return the refusal that each creation tries again, or None for one that tries something else."""
-    repeated = [[refusal for refusal in refusals if tries(step, refusal)] for step in plan.creates]
-    names = plan.creating if plan.creating or plan.creates else _around_attempts(plan)
+    """Return the refusal that each creation of a member tries again, or None for one that tries something else."""
+    creates = [step for step in plan.creates if step.reason is not Reason.WARM_POOL]
+    repeated = [[refusal for refusal in refusals if tries(step, refusal)] for step in creates]
+    names = plan.creating if plan.creating or creates else _around_attempts(plan)
     repeated += [
         [refusal for refusal in refusals if covers(refusal, observed.catalog, member)]
         for member in observed.owned

@@ -509,3 +509,16 @@ def test_edit_ends_stall_of_creations(outcome: CreationOutcome, edit: dict[str, 
     web.edit(**edit)
     assert [stall_of_single_pass() for _ in range(10)] == [None] * 10
     assert vm(2) not in web.vms
+
+
+@pytest.mark.parametrize("outcome", [CreationOutcome.STUCK, CreationOutcome.ALLOCATION_FAILED])
+def test_failing_warm_vms_stall_nothing(outcome: CreationOutcome) -> None:
+    """A fleet that has all its members is not stalled by the attempts to fill its warm pool."""
+    web = warm_fleet()
+    web.skip(40)
+    web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
+    web.edit(autoscale={**web.spec["autoscale"], "warm": {"members": 3}})
+    for _ in range(24):
+        web.skip(5)
+        web.one_pass()
+        assert web.stalled is None
