@@ -423,7 +423,9 @@ def budget_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     updated = _being_updated(truth, one) - truth.updated_while_down
     out = {vm.name for vm in _in_progress(truth, one) if not _is_restarted(truth, one, vm)}
     others = sorted(out | updated)
-    if not (others and _begins(one)):
+    # A change that began while its VM was down has a place of its own until it is complete.
+    is_continued = one.action is Action.UPDATE and is_being_updated(one.vm)
+    if not (others and _begins(one)) or (is_continued and one.vm.name in truth.updated_while_down):
         return
     # A drain or a change in place that began under an earlier spec is completed.
     has_begun = any(record.drained_at or record.acted_at for record in one.disruption_records)
