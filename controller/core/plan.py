@@ -56,6 +56,7 @@ from controller.core.rollout import member_tags, rollout_notes, sources, version
 from controller.core.scaling import claims, idle_workers, kept_quota, restarting, scaling
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
+from controller.core.status.failing_creations import find_retried_refusal
 from controller.core.status.lasting_waits import find_lasting_wait, goes_on
 from controller.core.warm_pool import deallocation, starting
 from controller.core.warm_pool import planning as warm_pools
@@ -138,6 +139,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     return replace(
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
+        retried_refusal=find_retried_refusal(context, finished) if mode is Mode.NORMAL else None,
         surplus_has_failed=surplus_has_failed(context, finished, context_without),
         # Other plans ask for no approval, which must not end the wait for one.
         scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from controller.core.model.availability import Availability
     from controller.core.model.disruptions import Disruption, MigrationProgress, PoolRollout
     from controller.core.model.hooks import HookCall
+    from controller.core.model.observed import UnavailableOffering
     from controller.core.model.prices import PlanCost
     from controller.spec.values import Action, WantedCount
     from providers.base import LockChange, Operation, Priority
@@ -361,6 +362,7 @@ class Plan:
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.
         excused_until: Until when unconfirmed VMs do not fail, because a metric or hook confirmed too few.
         lasting_wait: What all work waits for, if that will not end by itself.
+        retried_refusal: The long series of failed creations that a new process only continues.
         surplus_has_failed: Whether the missing approval is no longer needed once the failed creations are deleted.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
@@ -423,6 +425,7 @@ class Plan:
     migration: MigrationProgress | None = None
     companions: CompanionPlan = field(default_factory=CompanionPlan)
     lasting_wait: Blocked | None = None
+    retried_refusal: UnavailableOffering | None = None
     surplus_has_failed: bool = False
 
     @property

@@ -28,6 +28,7 @@ from controller.spec.values import Action
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed, UnavailableOffering
     from controller.core.model.steps import Plan
     from controller.spec.values import Fleet, Pool
@@ -45,23 +46,33 @@ def _recorded(observed: Observed) -> Memory:
     return Memory(unavailable=unavailable_offerings.decode(value, observed.observed_at))
 
 
-def lasting_refusal(
-    fleet: Fleet, observed: Observed, plan: Plan, *, is_short: bool
-) -> UnavailableOffering | None:
-    """Return the series of failures that keeps a fleet from a VM that it needs. ``is_short``: it has too few VMs."""
+def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | None:
+    """Return the size and place that have long had no capacity, if a plan still tries to get VMs."""
+    is_trying = plan.creating or plan.creates or _is_delayed(plan)
+    return next(filter(_is_long_full, recorded_refusals(observed)), None) if is_trying else None
+
+
+def _is_delayed(plan: Plan) -> bool:
+    return any(blocked.reason in REFUSED for blocked in plan.obstacles)
+
+
+def _is_long_full(refusal: UnavailableOffering) -> bool:
+    is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
+    return is_old and is_for_capacity(refusal.code)
+
+
+def find_retried_refusal(context: PlanningContext, plan: Plan) -> UnavailableOffering | None:
+    """Return the series of failures that the plan of a new process only continues.
+
+    An older process knows better: it has seen whether other work made progress in between.
+    """
+    if not context.memory.is_first_pass:
+        return None
+    fleet, observed = context.fleet, context.observed
     refusals = recorded_refusals(observed)
-    full = [
-        refusal
-        for refusal in refusals
-        if is_for_capacity(refusal.code)
-        and unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
-    ]
-    is_delayed = any(blocked.reason in REFUSED for blocked in plan.obstacles)
-    if full and is_short and (plan.creating or plan.creates or is_delayed):
-        return full[0]
     lasting = [
         refusal
-        for refusal in (*full, *_repeated_hangs(observed, refusals))
+        for refusal in (*filter(_is_long_full, refusals), *_repeated_hangs(observed, refusals))
         if any(_asks_for(pool, refusal) for pool in fleet.pools)
     ]
     if not (lasting and only_creates(plan)) or _may_try_another_size(fleet, plan, refusals):
@@ -73,7 +84,7 @@ def lasting_refusal(
     if attempts:
         return attempts[0] if all(attempts) else None
     delays = (refusal for refusal in lasting if refusal.until > observed.observed_at)
-    return next(delays, None) if is_delayed and is_short else None
+    return next(delays, None) if _is_delayed(plan) else None
 
 
 def _asks_for(pool: Pool, refusal: UnavailableOffering) -> bool:

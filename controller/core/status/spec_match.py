@@ -31,7 +31,7 @@ from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reaso
 from controller.core.model.steps import Install, Sweep, Tag
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
-from controller.core.status.failing_creations import lasting_refusal, recorded_refusals
+from controller.core.status.failing_creations import lack_of_capacity, recorded_refusals
 from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
 
@@ -355,7 +355,8 @@ def _failing_creations(
     is_short = len(running.certain) + len(running.unconfirmed) < plan.desired
     # The VM of a higher slot may still run in place of the missing one.
     is_short |= fleet.identity is not None
-    if refusal := lasting_refusal(fleet, observed, plan, is_short=is_short):
+    full = lack_of_capacity(observed, plan) if is_short else None
+    if refusal := full or plan.retried_refusal:
         place = unavailable_offerings.describe(refusal.zone)
         what = f"{refusal.size}{place}, {refusal.failures} times in a row"
         if refusal.code == unavailable_offerings.HUNG:

@@ -520,5 +520,6 @@ def test_failing_warm_vms_stall_nothing(outcome: CreationOutcome) -> None:
     web.edit(autoscale={**web.spec["autoscale"], "warm": {"members": 3}})
     for _ in range(24):
         web.skip(5)
+        web.new_process()
         web.one_pass()
         assert web.stalled is None
