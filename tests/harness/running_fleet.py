@@ -284,6 +284,16 @@ class RunningFleet:
         """Make one pass now."""
         return asyncio.run(self._pass())
 
+    def stalls_of_single_passes(self, count: int) -> list[str | None]:
+        """Make a pass with a new process every five minutes, and return ``stalled`` after each."""
+        reasons = []
+        for _ in range(count):
+            self.skip(5)
+            self.new_process()
+            self.one_pass()
+            reasons.append(self.stalled)
+        return reasons
+
     def run(self, minutes: float) -> None:
         """Make passes for this long."""
         asyncio.run(self._until(lambda: False, minutes))

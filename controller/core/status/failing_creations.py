@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed, UnavailableOffering
     from controller.core.model.steps import Plan
-    from controller.spec.values import Fleet, Pool
+    from controller.spec.values import Pool
 
 
 def recorded_refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
@@ -47,9 +47,15 @@ def _recorded(observed: Observed) -> Memory:
 
 
 def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | None:
-    """Return the size and place that have long had no capacity, if a plan still tries to get VMs."""
-    is_trying = plan.creating or plan.creates or _is_delayed(plan)
-    return next(filter(_is_long_full, recorded_refusals(observed)), None) if is_trying else None
+    """Return the size and place that have long had no capacity, unless a plan tries something else or nothing."""
+    full = next(filter(_is_long_full, recorded_refusals(observed)), None)
+    if full and (plan.creating or plan.creates):
+        return (
+            full
+            if all(_refusals_of_attempts(observed, plan, _recorded(observed).unavailable))
+            else None
+        )
+    return full if _is_delayed(plan) else None
 
 
 def _is_delayed(plan: Plan) -> bool:
@@ -75,12 +81,12 @@ def find_retried_refusal(context: PlanningContext, plan: Plan) -> UnavailableOff
         for refusal in (*filter(_is_long_full, refusals), *_repeated_hangs(observed, refusals))
         if any(_asks_for(pool, refusal) for pool in fleet.pools)
     ]
-    if not (lasting and only_creates(plan)) or _may_try_another_size(fleet, plan, refusals):
+    if not (lasting and only_creates(plan)) or _may_try_another_size(context, plan, refusals):
         return None
     # A VM that was created since, of whichever size and wherever, is progress.
     if unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals))):
         return None
-    attempts = _refusals_of_attempts(observed, plan, lasting)
+    attempts = _refusals_of_attempts(observed, plan, lasting, _around_attempts(context, plan))
     if attempts:
         return attempts[0] if all(attempts) else None
     delays = (refusal for refusal in lasting if refusal.until > observed.observed_at)
@@ -98,15 +104,15 @@ def _sizes(pool: Pool) -> set[str]:
 
 
 def _may_try_another_size(
-    fleet: Fleet, plan: Plan, refusals: Sequence[UnavailableOffering]
+    context: PlanningContext, plan: Plan, refusals: Sequence[UnavailableOffering]
 ) -> bool:
     """Whether the next pass chooses the size of a successor, and its pool has one that was not refused."""
     if plan.creating or plan.creates:
         return False
-    names = _around_attempts(plan)
-    pools = {work.pool for work in plan.disruptions if work.instance in names}
+    names = _around_attempts(context, plan)
+    pools = filter(None, map(context.pools.get, names))
     refused = {refusal.size.lower() for refusal in refusals}
-    return any(_sizes(pool) - refused for pool in fleet.pools if pool.name in pools)
+    return any(_sizes(pool) - refused for pool in pools)
 
 
 def _repeated_hangs(
@@ -130,12 +136,18 @@ def only_creates(plan: Plan) -> bool:
 
 
 def _refusals_of_attempts(
-    observed: Observed, plan: Plan, refusals: Sequence[UnavailableOffering]
+    observed: Observed,
+    plan: Plan,
+    refusals: Sequence[UnavailableOffering],
+    around: Sequence[str] = (),
 ) -> list[UnavailableOffering | None]:
-    """Return the refusal that each creation of a member tries again, or None for one that tries something else."""
+    """Return the refusal that each creation of a member tries again, or None for one that tries something else.
+
+    Without a creation, the VMs ``around`` the attempts show what the next ones ask for.
+    """
     creates = [step for step in plan.creates if step.reason is not Reason.WARM_POOL]
     repeated = [[refusal for refusal in refusals if tries(step, refusal)] for step in creates]
-    names = plan.creating if plan.creating or creates else _around_attempts(plan)
+    names = plan.creating if plan.creating or creates else around
     repeated += [
         [refusal for refusal in refusals if covers(refusal, observed.catalog, member)]
         for member in observed.owned
@@ -144,15 +156,16 @@ def _refusals_of_attempts(
     return [found[0] if found else None for found in repeated]
 
 
-def _around_attempts(plan: Plan) -> list[str]:
-    """Return the VMs whose successors are requested in the next pass, or else the failed successors that are deleted."""
+def _around_attempts(context: PlanningContext, plan: Plan) -> list[str]:
+    """Return the VMs whose successors are requested in the next pass, or else the failed creations that are to be repeated."""
     waiting = [
         work for work in plan.disruptions if work.action is Action.REPLACE and work.is_outstanding
     ]
     marked = [
         work.instance for work in waiting if work.stage is Stage.MARKED and not work.successor
     ]
-    return marked or list(plan.victims if waiting else ())
+    needs_vm = waiting or len(context.by_phase.active) < plan.desired
+    return marked or list(plan.victims if needs_vm else ())
 
 
 def tries(step: Create, refusal: UnavailableOffering) -> bool:

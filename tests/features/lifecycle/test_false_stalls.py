@@ -27,7 +27,7 @@ from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.worker_fleet import WorkerFleet
 
@@ -497,17 +497,10 @@ def test_edit_ends_stall_of_creations(outcome: CreationOutcome, edit: dict[str, 
     web.skip(40)
     web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
     web.ask(vm(2))
-
-    def stall_of_single_pass() -> str | None:
-        web.skip(5)
-        web.new_process()
-        web.one_pass()
-        return web.stalled
-
-    assert [stall_of_single_pass() for _ in range(32)][-1]
+    assert web.stalls_of_single_passes(32)[-1]
     web.scenario(creations=())
     web.edit(**edit)
-    assert [stall_of_single_pass() for _ in range(10)] == [None] * 10
+    assert web.stalls_of_single_passes(10) == [None] * 10
     assert vm(2) not in web.vms
 
 
@@ -518,8 +511,14 @@ def test_failing_warm_vms_stall_nothing(outcome: CreationOutcome) -> None:
     web.skip(40)
     web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
     web.edit(autoscale={**web.spec["autoscale"], "warm": {"members": 3}})
-    for _ in range(24):
-        web.skip(5)
-        web.new_process()
-        web.one_pass()
-        assert web.stalled is None
+    assert not any(web.stalls_of_single_passes(24))
+
+
+def test_new_size_ends_lack_of_capacity() -> None:
+    """A fleet that lacks a VM is not stalled while one of a newly listed size is being created."""
+    web = RunningFleet()
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, 99, size=SIZES[0]),))
+    web.edit(replicas=4)
+    web.until(lambda: web.stalled == "NoCapacity" and not (web.plan.steps or web.plan.creating))
+    web.edit(sizes=["Standard_D2as_v5"])
+    assert stall_before(web, lambda: web.sent("install")) is None

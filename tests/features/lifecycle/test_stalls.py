@@ -275,24 +275,19 @@ def test_endless_creation_stalls(edit: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("outcome", [CreationOutcome.STUCK, CreationOutcome.ALLOCATION_FAILED])
-@pytest.mark.parametrize("work", ["replacement", "scale-out"])
+@pytest.mark.parametrize("work", ["replacement", "replacement without surge", "scale-out"])
 def test_attempts_are_no_progress(work: str, outcome: CreationOutcome) -> None:
     """Each single pass reports creations that have failed for long, until one succeeds."""
-    web = RunningFleet()
+    web = RunningFleet(
+        update=quick(maxSurge=0, maxUnavailable=1) if "without surge" in work else None
+    )
     web.skip(40)
     web.scenario(creations=(CreationFault(outcome, 99, at=web.region.clock.elapsed),))
-    if work == "replacement":
+    if "replacement" in work:
         web.ask(vm(2))
     else:
         web.edit(replicas=4)
-
-    def stall_of_single_pass() -> str | None:
-        web.skip(5)
-        web.new_process()
-        web.one_pass()
-        return web.stalled
-
-    stalls = [stall_of_single_pass() for _ in range(45)]
+    stalls = web.stalls_of_single_passes(45)
     assert stalls[:2] == [None, None]
     assert all(stalls[16:]), stalls
     web.scenario(creations=())
