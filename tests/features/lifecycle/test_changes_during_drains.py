@@ -712,3 +712,15 @@ def test_named_vm_is_no_successor(update: dict[str, Any] | None, head_start: int
     web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
     web.converge()
     assert list(web.vms) == [vm(2), vm(3), vm(5)]
+
+
+def test_drained_vm_awaits_no_named_vm() -> None:
+    """The scale-in waits for a VM that a person has drained, so the replacement of that VM does not wait for it in turn."""
+    web = RunningFleet(replicas=4, drain={"timeoutMinutes": 3})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(6)
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.ask(vm(1))
+    web.converge()
+    assert vm(1) not in web.vms
