@@ -182,11 +182,13 @@ def _is_interrupted(context: PlanningContext, name: str) -> bool:
     was_taken_out = record.has_no_traffic or record.acted_at is not None
     if not was_taken_out or context.serving.get(name) is not Answer.NO:
         return False
-    # A drain that a person has asked for has no end, but the VM has its traffic until the first request.
+    # A drain that a person has asked for has no end, but the VM has its traffic until the first request, and after the floor undoes it.
     # A VM that is still to be switched off gets its traffic back if the floor needs it.
     is_taken = record.is_by_person and (
         record.action is Action.DRAIN or record.acted_at is not None
     )
-    stays_out = (is_taken or record.stays_drained) and not record.is_provisional
+    stays_out = (is_taken or record.stays_drained) and not (
+        record.is_provisional or record.restoring
+    )
     would_serve = context.health[name] is not Answer.NO and name not in context.unreached
     return would_serve and not stays_out
