@@ -332,6 +332,8 @@ class DisruptionChecker(InvariantChecker):
             for pool in with_most_vms(first, [before]).pools
             for asked in self.world.events.overrides.get((name, first_name(pool.name)), ())
         )
+        if off_hours := self.world.options.traits.off_hours:
+            was_smaller |= off_hours["running"] < len(before.members)
         has_other_count = (
             is_autoscaled or was_smaller or first.limits.max_hourly_cost or self.adopted
         )
