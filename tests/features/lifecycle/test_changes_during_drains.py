@@ -724,3 +724,19 @@ def test_drained_vm_awaits_no_named_vm() -> None:
     web.ask(vm(1))
     web.converge()
     assert vm(1) not in web.vms
+
+
+def test_floor_keeps_vm_whose_drain_is_undone() -> None:
+    """A scale-in does not take a VM for drained by a person while the floor undoes that drain."""
+    web = RunningFleet(replicas=2)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: any(one.is_provisional for one in web.disruption_records.values()))
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.one_pass()
+    assert web.disruption_records[vm(1)].restoring
+    web.edit(replicas=1, scaleIn={"remove": [vm(1)]})
+    web.run(10)
+    assert web.serving == {vm(1)}
+    set_health(web, vm(2), Health.HEALTHY)
+    web.converge()
+    assert list(web.vms) == [vm(2)]
