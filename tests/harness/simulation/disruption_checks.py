@@ -333,7 +333,11 @@ class DisruptionChecker(InvariantChecker):
             for asked in self.world.events.overrides.get((name, first_name(pool.name)), ())
         )
         if off_hours := self.world.options.traits.off_hours:
-            was_smaller |= off_hours["running"] < len(before.members)
+            # VMs that were only deallocated and started again have kept their zones.
+            has_new_vms = any(
+                self.began_to_work.get(vm, 0) >= 60 * off_hours["from"] for vm in now.members
+            )
+            was_smaller |= has_new_vms and off_hours["running"] < len(before.members)
         has_other_count = (
             is_autoscaled or was_smaller or first.limits.max_hourly_cost or self.adopted
         )
