@@ -49,7 +49,9 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         **{
             work.member.name: context.health[work.member.name]
             for work in marking.select(context).active
-            if work.can_be_undrained or _is_repeated(context, work)
+            if work.can_be_undrained
+            or _is_repeated(context, work)
+            or _has_traffic_yet(context, work)
         },
     }
     ledger = open_ledger(replace(context, serving=serving), draft.active)
@@ -84,6 +86,13 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
             context, find_candidates(context)[name], leaving
         ),
     )
+
+
+def _has_traffic_yet(context: PlanningContext, work: Work) -> bool:
+    """Whether a person's drain is only recorded. It cannot be undone once another request follows it, but it can still wait."""
+    record = work.record
+    is_only_recorded = record.stays_drained and record.is_provisional and record.acted_at is None
+    return is_only_recorded and work.member.name not in without_traffic(context.observed)
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:

@@ -740,3 +740,22 @@ def test_floor_keeps_vm_whose_drain_is_undone() -> None:
     set_health(web, vm(2), Health.HEALTHY)
     web.converge()
     assert list(web.vms) == [vm(2)]
+
+
+@pytest.mark.parametrize(
+    ("action", "request_kind"), [(Action.RESTART, "restart"), (Action.REPLACE, "delete")]
+)
+def test_second_request_keeps_the_floor(action: Action, request_kind: str) -> None:
+    """A drain that is only recorded waits for the floor, also if a person has asked for more since."""
+    web = RunningFleet(replicas=2, drain={"timeoutMinutes": 3})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: any(record.is_provisional for record in web.disruption_records.values()))
+    web.ask(vm(1), action=action)
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(3)
+    assert vm(1) in web.serving
+    set_health(web, vm(2), Health.HEALTHY)
+    web.until(lambda: vm(1) in web.names(request_kind))
+    web.run(10)
+    assert vm(1) not in web.serving
