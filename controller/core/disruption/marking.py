@@ -274,7 +274,11 @@ def _taking_over(context: PlanningContext, surplus: Counter[str]) -> dict[str, R
     found: dict[str, Reason] = {}
     for one in selection.new:
         pool = context.pools[one.member.name].name
-        if left[pool] > 0 and needs_substitute(context, one.reason, one.action):
+        # A VM that a lower count has made surplus is no substitute: the scale-in would keep its disks.
+        is_kept = (
+            left[pool] > 0 and context.fleet.scale_in.deallocates and is_shrinking(context, pool)
+        )
+        if left[pool] > 0 and not is_kept and needs_substitute(context, one.reason, one.action):
             found[one.member.name] = one.reason
             left[pool] -= 1
     return found

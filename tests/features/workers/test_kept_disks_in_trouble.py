@@ -258,3 +258,19 @@ def test_kept_vm_rebalances_nothing() -> None:
     web.edit(placement=zones, rebalance={"cooldownMinutes": 1}, update=quick(maxSurge=2))
     web.run(40)
     assert (web.sent("start"), len(web.sent("create")), web.last.converged) == ([], 1, True)
+
+
+def test_rollout_takes_over_no_surplus() -> None:
+    """Outdated VMs that become surplus during their operation are deallocated after it, not deleted without successors."""
+    update = quick(bake=0, maxSurge=1, maxUnavailable=1)
+    web = ScalingFleet(3, autoscale=autoscale(1, 3), scaleIn={"how": "Deallocate"}, update=update)
+    web.reach(3)
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    outdated = [name for name, found in web.vms.items() if found.image_version != NEW]
+    web.edit(operations=[{"id": "move", "do": "Redeploy", "members": outdated}])
+    web.until(lambda: web.sent("redeploy"))
+    web.forget()
+    web.scale(1, 600)
+    web.run(20)
+    assert (sorted(web.names("deallocate")), web.names("delete")) == (outdated, [])
