@@ -21,7 +21,7 @@ from controller.core.disruption.work import is_committed, is_under_way, successo
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.gate.work import ledger_for_work, missing_early
+from controller.core.gate.work import has_traffic_yet, ledger_for_work, missing_early
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason
@@ -153,7 +153,7 @@ class _Advancer:
         """Let a VM serve. One that is about to be evicted is drained nevertheless, unless no other would be left."""
         context, one = self._context, work.candidate
         is_lost = one.is_imminent and one.effect is Effect.NONE
-        is_drained = (
+        is_drained = self._may_drain_ahead(work, obstacle) or (
             is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)
         )
         if is_drained or record.has_no_traffic:
@@ -168,6 +168,13 @@ class _Advancer:
             record, state = drain.draining(context, one, record)
             self._outcomes.carry_out(one, state)
             self._outcomes.add(one, record, Stage.DRAINING, state.waits or obstacle)
+
+    def _may_drain_ahead(self, work: Work, obstacle: Blocked) -> bool:
+        """Whether the floor allows a person's drain, though not the request that followed it. A drain awaits no successor."""
+        if obstacle.reason is not Prevented.AVAILABILITY or self._needed_back:
+            return False
+        alone = replace(self._proposal(work), reason=Reason.ASKED, action=Action.DRAIN)
+        return has_traffic_yet(self._context, work) and not self.gate.refusal(alone)
 
     def _begin_drain(self, one: Candidate, record: DisruptionRecord) -> None:
         begun = record.draining(drain_start(self._context, one.member))

@@ -51,7 +51,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
             for work in marking.select(context).active
             if work.can_be_undrained
             or _is_repeated(context, work)
-            or _has_traffic_yet(context, work)
+            or has_traffic_yet(context, work)
         },
     }
     ledger = open_ledger(replace(context, serving=serving), draft.active)
@@ -88,7 +88,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     )
 
 
-def _has_traffic_yet(context: PlanningContext, work: Work) -> bool:
+def has_traffic_yet(context: PlanningContext, work: Work) -> bool:
     """Whether a person's drain is only recorded. It cannot be undone once another request follows it, but it can still wait."""
     record = work.record
     is_only_recorded = record.stays_drained and record.is_provisional and record.acted_at is None

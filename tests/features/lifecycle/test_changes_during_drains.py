@@ -759,3 +759,16 @@ def test_second_request_keeps_the_floor(action: Action, request_kind: str) -> No
     web.until(lambda: vm(1) in web.names(request_kind))
     web.run(10)
     assert vm(1) not in web.serving
+
+
+def test_recorded_drain_awaits_no_successor() -> None:
+    """A person's drain goes on although the replacement that was asked for next gets no healthy successor."""
+    web = RunningFleet(replicas=4, drain={"timeoutMinutes": 3})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: any(record.is_provisional for record in web.disruption_records.values()))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(5), Health.UNHEALTHY)
+    web.run(3)
+    assert web.serving == {vm(2), vm(3), vm(4)}
