@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.disruption_records import without_traffic
 from controller.core.gate import floor
 from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind, Proposal
@@ -29,7 +30,7 @@ def refusal(context: PlanningContext, member: Member, action: Action) -> str:
         return "a deallocated Spot VM looks evicted, so it would be replaced and deleted"
     if action is Action.START:
         return ""
-    is_serving = context.serving.get(member.name) is not Answer.NO
+    is_serving = _may_serve(context, member)
     if is_serving and member.name in context.pools:
         proposal = Proposal(member, Kind.DISRUPTION, Reason.ASKED, action=action)
         if too_few := _too_few(_of_others(context, member), proposal):
@@ -44,6 +45,14 @@ def refusal(context: PlanningContext, member: Member, action: Action) -> str:
 def operation(member: Member, action: Action, what: str, why: str, request: Operation) -> Operate:
     """Return the step of a command that ``refusal`` or ``--force`` has allowed."""
     return Operate(member.name, action, what, Reason.ASKED, why, request)
+
+
+def _may_serve(context: PlanningContext, member: Member) -> bool:
+    """A VM whose drain is only recorded still has its connections, and keeps them while the floor needs it."""
+    record = context.disruption_records.get(member.name)
+    is_only_recorded = record and record.is_provisional and record.acted_at is None
+    has_traffic = is_only_recorded and member.name not in without_traffic(context.observed)
+    return (context.health if has_traffic else context.serving).get(member.name) is not Answer.NO
 
 
 def _of_others(context: PlanningContext, member: Member) -> Ledger:

@@ -6,8 +6,12 @@ from typing import Any
 
 import pytest
 
+from controller.core.disruption.disruption_records import format_records
+from controller.core.disruption.power import records_before_request
+from controller.core.gate import commands
 from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
 from providers.operations import TagChange
@@ -772,3 +776,22 @@ def test_recorded_drain_awaits_no_successor() -> None:
     set_health(web, vm(5), Health.UNHEALTHY)
     web.run(3)
     assert web.serving == {vm(2), vm(3), vm(4)}
+
+
+def test_force_begins_a_recorded_drain() -> None:
+    """A command sees that a VM whose recorded drain waits for the floor still serves, so that ``--force`` has its effect."""
+    web = RunningFleet(replicas=2, drain={"timeoutMinutes": 3})
+    web.missing = 2
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: any(record.is_provisional for record in web.disruption_records.values()))
+    web.ask(vm(1), action=Action.RESTART)
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(3)
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    (member,) = (one for one in seen.observed.members if one.name == vm(1))
+    assert commands.refusal(context, member, Action.DRAIN) == "no other VM would serve"
+    forced = records_before_request(context, member, Action.DRAIN)
+    web.write_tags(web.tags | {tags.LEAVING: format_records(forced)})
+    web.run(3)
+    assert web.names("drain") == [vm(1)]
