@@ -56,10 +56,13 @@ def is_committed(record: DisruptionRecord) -> bool:
 
 def is_under_way(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
     """Whether work keeps its place. That needs more than the record of a drain whose VM still has its connections."""
-    is_only_recorded = record.is_provisional and record.acted_at is None
-    if is_only_recorded and member.name not in _without_traffic(context):
-        return False
-    return is_committed(record)
+    return is_committed(record) and not is_only_recorded(context, member, record)
+
+
+def is_only_recorded(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether a drain is recorded, but its VM still has its connections."""
+    is_unsent = record.is_provisional and record.acted_at is None
+    return is_unsent and member.name not in _without_traffic(context)
 
 
 @once_per_context

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import without_traffic
+from controller.core.disruption.work import is_only_recorded
 from controller.core.gate import floor
 from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind, Proposal
@@ -50,8 +50,7 @@ def operation(member: Member, action: Action, what: str, why: str, request: Oper
 def _may_serve(context: PlanningContext, member: Member) -> bool:
     """A VM whose drain is only recorded still has its connections, and keeps them while the floor needs it."""
     record = context.disruption_records.get(member.name)
-    is_only_recorded = record and record.is_provisional and record.acted_at is None
-    has_traffic = is_only_recorded and member.name not in without_traffic(context.observed)
+    has_traffic = record and is_only_recorded(context, member, record)
     return (context.health if has_traffic else context.serving).get(member.name) is not Answer.NO
 
 

@@ -13,7 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
-from controller.core.disruption.work import substitutes_in
+from controller.core.disruption.work import is_only_recorded, substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -90,9 +90,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
 
 def has_traffic_yet(context: PlanningContext, work: Work) -> bool:
     """Whether a person's drain is only recorded. It cannot be undone once another request follows it, but it can still wait."""
-    record = work.record
-    is_only_recorded = record.stays_drained and record.is_provisional and record.acted_at is None
-    return is_only_recorded and work.member.name not in without_traffic(context.observed)
+    return work.record.stays_drained and is_only_recorded(context, work.member, work.record)
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:
