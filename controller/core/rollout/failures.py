@@ -103,21 +103,21 @@ def _fails_at(context: PlanningContext, member: Member, *, is_trial: bool) -> da
     record = context.disruption_records.get(member.name)
     if record is not None and record.reason is Reason.FAILED:
         return context.now
-    due = max(started + deadline, context.since(member) + grace) + _age_of_reading(context, member)
+    due = _after_reading(context, member, max(started + deadline, context.since(member) + grace))
     due = max(due, awaited_until(context, member) or due)
     return due if is_trial else max(due, after_outage)
 
 
-def _age_of_reading(context: PlanningContext, member: Member) -> timedelta:
-    """Return how old the values are among which a worker is missing. They do not show that it has been missing since."""
+def _after_reading(context: PlanningContext, member: Member, due: datetime) -> datetime:
+    """Put off a deadline that has passed while a worker is only missing among values from before it."""
     jobs = context.observed.jobs
     if (
         jobs is None
         or context.availability[member.name].source is not AvailabilitySource.IDLE_METRIC
     ):
-        return timedelta(0)
+        return due
     measured_at = max((value.at for value in jobs.members.values()), default=context.now)
-    return min(max(context.now - measured_at, timedelta(0)), jobs.max_age)
+    return due + jobs.max_age if measured_at < due <= context.now else due
 
 
 def excused_until(context: PlanningContext) -> datetime | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
@@ -325,6 +326,28 @@ def test_flaky_metric_excuses_no_missing_worker() -> None:
         web.run(1)
         web.problem = ""
         web.run(8)
+    assert web.rollout.state == "RolledBack"
+
+
+def test_awaited_reading_needs_few_passes() -> None:
+    """A reading from a second before the deadline of a missing worker does not ask for a pass every second."""
+    web = WorkerFleet(update=quick())
+    web.jobs[vm(4)] = None
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.run(4)
+    clock = web.region.clock
+    clock.advance((web.rollout.until - clock.now).total_seconds() - 1)
+    web.one_pass()
+    web.frozen = asyncio.run(web.read(clock.now))
+    web.forget()
+    end = web.minute + 1
+    while web.minute < end:
+        clock.advance(web.last.next_pass_seconds)
+        web.one_pass()
+    assert len(web.passes) < 8
+    web.frozen = None
+    web.run(1)
     assert web.rollout.state == "RolledBack"
 
 
