@@ -230,12 +230,19 @@ def _idle_metric(context: PlanningContext, _pool: Pool | None, member: Member) -
     is_unregistered = record and record.has_no_traffic and member.name not in unconfirmed
     if is_unregistered or _is_warm(context, member):
         return None
-    words = f"cannot be read: {series.problem}" if series.problem else "has no value for it"
+    # Values that are too old, and from before the VM had to be among them, say nothing about it.
+    needed_at = max(_starts(context, member), default=context.now) + progress_deadline(
+        context.fleet
+    )
+    oldest = min(needed_at, context.now - series.max_age)
+    is_unheard = all(value.at < oldest for value in series.members.values())
+    lack = "has no current values" if is_unheard and series.members else "has no value for it"
+    words = f"cannot be read: {series.problem}" if series.problem else lack
     return _Finding(
         _Kind.DOUBTFUL if series.problem else _Kind.SILENT,
         AvailabilitySource.IDLE_METRIC,
         f"metric {metric} {words}",
-        is_unheard=bool(series.problem) or not series.members,
+        is_unheard=bool(series.problem) or is_unheard,
     )
 
 

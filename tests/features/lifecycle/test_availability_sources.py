@@ -351,6 +351,33 @@ def test_awaited_reading_needs_few_passes() -> None:
     assert web.rollout.state == "RolledBack"
 
 
+def test_frozen_metric_fails_no_template() -> None:
+    """Values from before a worker was created stall its rollout, which continues with new ones."""
+    web = WorkerFleet(update=quick(0))
+    web.frozen = asyncio.run(web.read(web.region.clock.now))
+    web.edit(NEW)
+    web.run(45)
+    assert (web.rollout.state, web.stalled) == ("Rolling", "Availability")
+    assert "metric jobs has no current values" in web.said
+    web.frozen = None
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
+@pytest.mark.parametrize("minutes", [5, 10])
+def test_slow_metric_excuses_no_missing_worker(minutes: int) -> None:
+    """A new worker that the metric never shows fails its template, although each reading gets too old before the next."""
+    web = WorkerFleet(update=quick(0))
+    web.jobs[vm(4)] = None
+    web.edit(NEW)
+    for minute in range(40):
+        if minute % minutes == 0:
+            web.frozen = None
+            web.frozen = asyncio.run(web.read(web.region.clock.now))
+        web.run(1)
+    assert web.rollout.state == "RolledBack"
+
+
 def test_returning_metric_fails_no_replacements() -> None:
     """Three new workers that the metric shows three minutes later than the others after a long outage stall nothing."""
     web = WorkerFleet(
