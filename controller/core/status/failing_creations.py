@@ -50,11 +50,8 @@ def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | No
     """Return the size and place that have long had no capacity, unless a plan tries something else or nothing."""
     full = next(filter(_is_long_full, recorded_refusals(observed)), None)
     if full and (plan.creating or plan.creates):
-        return (
-            full
-            if all(_refusals_of_attempts(observed, plan, _recorded(observed).unavailable))
-            else None
-        )
+        only_retries = all(_refusals_of_attempts(observed, plan, _recorded(observed).unavailable))
+        return full if only_retries else None
     return full if _is_delayed(plan) else None
 
 
@@ -63,6 +60,7 @@ def _is_delayed(plan: Plan) -> bool:
 
 
 def _is_long_full(refusal: UnavailableOffering) -> bool:
+    # Each delay is twice the one before, so together they have lasted about twice the last.
     is_old = unavailable_offerings.delay(refusal.failures) * 2 > PROGRESS_DEADLINE
     return is_old and is_for_capacity(refusal.code)
 
