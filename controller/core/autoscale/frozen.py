@@ -35,7 +35,7 @@ def only_grow(context: PlanningContext, draft: PlanDraft) -> None:
         if change.pool.autoscale and not change.victims:
             draft.blocked += change.blocked
             draft.placed += [(change.pool, change.placed)] if change.placed else []
-    naming.add_creations(context, draft)
+    naming.add_creations(scaled, draft)
     if context.fleet.identity:
         slot_scaling.grow(context, draft, [pool for pool in context.fleet.pools if pool.autoscale])
     surplus = context.surplus()

@@ -32,32 +32,36 @@ _FROM_SPEC, _SCALE_OUT = Source(), Reason.SCALE_OUT
 
 def add_creations(context: PlanningContext, draft: PlanDraft) -> None:
     """Add a step for each VM that the draft has placed."""
-    draft.add_steps(creations(context, draft.placed, draft.deleted))
+    draft.add_steps(creations(context, draft.placed, draft.deleted, draft.started))
 
 
 def creations(
     context: PlanningContext,
     placed: Sequence[tuple[Pool, PlacementResult]],
     deleted: Sequence[Member] = (),
+    started: Sequence[Member] = (),
 ) -> list[Create]:
-    """Return a step with a name for each placed VM. ``deleted`` are the VMs that the plan deletes."""
+    """Return a step with a name for each placed VM. The plan deletes the VMs ``deleted``, and takes ``started`` from warm pools."""
     if not placed:
         return []
     steps: list[Create] = []
     names = _names(context, sum(len(choices.choices) for _, choices in placed))
     failed = {member.name for member in context.by_phase.failed}
+    active = (*context.by_phase.active, *started)
     for pool, choices in placed:
         replaced = [
             member
             for member in (*deleted, *context.decisions.undeleted_failures)
             if context.pools[member.name] is pool and member.name in failed
         ]
-        marked = _without_successor(context, pool, len(choices.choices) - len(replaced))
+        marked = _without_successor(context, pool, active, len(choices.choices) - len(replaced))
         is_special = any(choice.is_earlier or choice.is_move for choice in choices.choices)
         if not (replaced or marked or is_special):
             steps += _additions(context, pool, choices.choices, names)
             continue
-        matches = _matches(context, pool, choices.choices, replaced, marked)
+        # Only the tag of a substitute tells a later scale-in which VMs are surplus.
+        substitutes = min(len(marked), _lacking_substitutes(context, pool, active))
+        matches = _matches(context, choices.choices, replaced, marked, substitutes)
         for number, choice in enumerate(choices.choices):
             steps.append(_create(context, pool, choice, next(names), matches.get(number)))
     return steps
@@ -65,14 +69,12 @@ def creations(
 
 def _matches(
     context: PlanningContext,
-    pool: Pool,
     choices: Sequence[PlacementChoice],
     failed: list[Member],
     marked: list[Member],
+    substitutes: int,
 ) -> dict[int, Member]:
     """Return the failed or marked VM that each new VM replaces, by its position among the choices."""
-    # Only the tag of a substitute tells a later scale-in which VMs are surplus.
-    substitutes = min(len(marked), _lacking_substitutes(context, pool))
     numbers = [number for number, choice in enumerate(choices) if not choice.is_move]
     placed = {number: choices[number].cell for number in numbers}
     found = _keeping_the_mix(context, placed, marked) if len(marked) <= substitutes else {}
@@ -158,11 +160,11 @@ def _place(context: PlanningContext, cell: Cell) -> tuple[str | None, int | None
     return cell.domain if kind == ZONE else None, int(inner) if inner else None
 
 
-def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
+def _lacking_substitutes(context: PlanningContext, pool: Pool, active: Sequence[Member]) -> int:
     """Return how many more VMs of a pool are being replaced than were created in place of one that still exists."""
     if not context.decisions.replacing:
         return 0
-    members = context.members_of(pool, context.by_phase.active)
+    members = context.members_of(pool, active)
     names = {member.name for member in members}
     # The successor of a marked VM that still counts is not free for another one.
     taken = being_replaced(context) - context.decisions.replacing.keys()
@@ -171,9 +173,11 @@ def _lacking_substitutes(context: PlanningContext, pool: Pool) -> int:
     return max(0, len(names & context.decisions.replacing.keys()) - substitutes)
 
 
-def _without_successor(context: PlanningContext, pool: Pool, created: int) -> list[Member]:
+def _without_successor(
+    context: PlanningContext, pool: Pool, active: Sequence[Member], created: int
+) -> list[Member]:
     """Return the VMs that are being replaced, have no successor yet, and may get one of the ``created`` VMs."""
-    active, replacing = context.by_phase.active, context.decisions.replacing
+    replacing = context.decisions.replacing
     replaced = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in replacing}
     waiting = replacing.keys() - replaced
     members = context.members_of(pool, active)

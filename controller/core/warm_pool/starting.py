@@ -179,14 +179,14 @@ def is_late(warm_draft: WarmPoolDraft, member: Member) -> bool:
 
 def _is_available(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool:
     context, stage = warm_draft.context, warm_draft.entry(member).stage
-    if fitness.defect(context, pool, member) or is_late(warm_draft, member):
+    is_running = member.instance.power_state is PowerState.RUNNING
+    if fitness.defect(context, pool, member) or (is_late(warm_draft, member) and not is_running):
         return False
     if is_deallocated(member):
         return stage is not WarmStage.NEW and _may_start(context, pool, member)
     if stage is WarmStage.NEW:
         is_leaving = classify(member.instance, context.now) in LEAVING
         return not (is_leaving or fitness.broken_since(context, pool, member))
-    is_running = member.instance.power_state is PowerState.RUNNING
     # A new VM would stay for good beside one that keeps its disks, so the end of its deallocation is awaited.
     is_awaited = warm_draft.entry(member).is_kept and member.instance.power_state in _GOING_OFF
     is_free = is_running and not disruption_records.is_busy(member.instance)

@@ -274,3 +274,25 @@ def test_rollout_takes_over_no_surplus() -> None:
     web.scale(1, 600)
     web.run(20)
     assert (sorted(web.names("deallocate")), web.names("delete")) == (outdated, [])
+
+
+def test_morning_with_rare_passes() -> None:
+    """VMs that run when the pass after their start comes, a quarter of an hour later, get no new VMs beside them."""
+    web = at_night()
+    web.skip(NIGHT_ENDS - web.minute)
+    for _ in range(4):
+        web.as_command()
+        web.skip(15)
+    assert (web.serving, web.sent("create", "delete")) == (ALL, [])
+
+
+def test_started_successor_gets_no_twin() -> None:
+    """If a kept VM is started as the successor of one VM, the VM that is created with it succeeds the other."""
+    web = ScalingFleet(**scaled_pools(a=3), scaleIn=KEEP, placement={"zones": ["1"]})
+    web.edit(**scaled_pools(a=2), update=quick(maxSurge=2))
+    web.until(lambda: web.deallocated and web.last.converged)
+    (kept,), (first, second) = web.deallocated, sorted(web.serving)
+    web.by_hand(kept, TagChange({tags.REPLACES: first}))
+    web.ask(first, second)
+    web.until(lambda: web.sent("create"))
+    assert (web.names("start"), web.vms[vm(4)].tags[tags.REPLACES]) == ([kept], second)
