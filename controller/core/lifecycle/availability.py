@@ -29,7 +29,7 @@ from controller.core.model.availability import (
 from controller.core.model.hooks import HookResult
 from controller.core.model.serials import number_of
 from controller.core.protection import admitted
-from controller.core.rollout.failures import grace_period, progress_deadline
+from controller.core.rollout.failures import grace_period, must_serve_by, progress_deadline
 from controller.core.rollout.versions import known_templates
 from providers.base import Health, PowerState
 from providers.documents import mapping_in
@@ -231,9 +231,8 @@ def _idle_metric(context: PlanningContext, _pool: Pool | None, member: Member) -
     if is_unregistered or _is_warm(context, member):
         return None
     # Values that are too old, and from before the VM had to be among them, say nothing about it.
-    needed_at = max(_starts(context, member), default=context.now) + progress_deadline(
-        context.fleet
-    )
+    started = max(_starts(context, member), default=context.now)
+    needed_at = must_serve_by(context.fleet, started, unconfirmed.get(member.name, context.now))
     oldest = min(needed_at, context.now - series.max_age)
     is_unheard = all(value.at < oldest for value in series.members.values())
     lack = "has no current values" if is_unheard and series.members else "has no value for it"

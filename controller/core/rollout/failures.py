@@ -49,6 +49,15 @@ def progress_deadline(fleet: Fleet) -> timedelta:
     return timedelta(minutes=fleet.update.progress_deadline_minutes)
 
 
+def _grace_in_rollout(fleet: Fleet) -> timedelta:
+    return min(progress_deadline(fleet), grace_period(fleet))
+
+
+def must_serve_by(fleet: Fleet, started: datetime, missing_since: datetime) -> datetime:
+    """When a new VM has had both the time to start and the time to recover."""
+    return max(started + progress_deadline(fleet), missing_since + _grace_in_rollout(fleet))
+
+
 def is_watched(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether new VMs of a pool can fail: its rollout is not done, or its rollback has VMs left to change."""
     if progress.state is State.ROLLED_BACK:
@@ -94,16 +103,15 @@ def is_excused(context: PlanningContext, member: Member) -> bool:
 
 
 def _fails_at(context: PlanningContext, member: Member, *, is_trial: bool) -> datetime:
-    deadline = progress_deadline(context.fleet)
-    grace = min(deadline, grace_period(context.fleet))
     started = min(member.instance.created_at or context.since(member), context.now)
     after_outage = (
         outage.last_seen(context, member, f"pool {context.pools[member.name].name}") or started
-    ) + grace
+    ) + _grace_in_rollout(context.fleet)
     record = context.disruption_records.get(member.name)
     if record is not None and record.reason is Reason.FAILED:
         return context.now
-    due = _after_reading(context, member, max(started + deadline, context.since(member) + grace))
+    due = must_serve_by(context.fleet, started, context.since(member))
+    due = _after_reading(context, member, due)
     due = max(due, awaited_until(context, member) or due)
     return due if is_trial else max(due, after_outage)
 

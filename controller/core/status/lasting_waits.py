@@ -24,6 +24,7 @@ from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.members import was_created
 from controller.core.rollout.rollout_notes import WAITING
 from controller.core.status.failing_creations import only_creates, tries
+from controller.core.status.remedies import ADVICE_IF_UNHEARD
 from controller.core.status.spec_match import is_moving, left_to_rollout, will_change
 from controller.spec.values import Action
 
@@ -365,8 +366,11 @@ def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> 
     """Say which VMs are not available, and why no other is created."""
     if missing:
         names = some([member.name for member in missing])
-        cause = context.availability[missing[0].name].cause or "it is out of service"
-        yield f"not available: {names} ({cause}); start, repair or replace what is missing"
+        found = context.availability[missing[0].name]
+        advice = (
+            ADVICE_IF_UNHEARD if found.is_unheard else "start, repair or replace what is missing"
+        )
+        yield f"not available: {names} ({found.cause or 'it is out of service'}); {advice}"
     if refusal := _refusal(plan):
         yield f"no VM can be created: {refusal.detail}"
     elif earlier := _earlier_refusal(context, plan):

@@ -34,6 +34,8 @@ _COMMON_CAUSE = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 
 _PASSING = frozenset({Prevented.AVAILABILITY, Prevented.OPEN_SERIAL})
 
+ADVICE_IF_UNHEARD = "look for a common cause, because the source confirms too few VMs"
+
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
@@ -96,9 +98,7 @@ def _next_step(plan: Plan, member: Member, phase: Phase, now: datetime) -> Remed
     judged = plan.not_available.get(member.name, AVAILABLE)
     if judged.is_unheard and judged.is_overdue(now):
         # No rollout or replacement can end this: the source would confirm no new VM either.
-        return Remedy(
-            "look for a common cause, because the source confirms too few VMs", needs_person=True
-        )
+        return Remedy(ADVICE_IF_UNHEARD, needs_person=True)
     work = next((one for one in plan.disruptions if one.instance == member.name), None)
     return _of_work(plan, work, now) if work else _later(plan, member, phase, now)
 

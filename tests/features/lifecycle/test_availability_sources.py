@@ -358,8 +358,23 @@ def test_frozen_metric_fails_no_template() -> None:
     web.edit(NEW)
     web.run(45)
     assert (web.rollout.state, web.stalled) == ("Rolling", "Availability")
-    assert "metric jobs has no current values" in web.said
+    assert "(metric jobs has no current values); look for a common cause" in web.said
     web.frozen = None
+    web.converge()
+    assert web.images == {NEW: 3}
+
+
+def test_metric_freezes_on_a_gap() -> None:
+    """One reading that lacks a baking worker fails no template, however long the source repeats it."""
+    web = WorkerFleet(update=quick(30))
+    web.edit(NEW)
+    web.run(12)
+    web.jobs[vm(4)] = None
+    web.frozen = asyncio.run(web.read(web.region.clock.now))
+    web.run(45)
+    assert web.rollout.state == "Rolling"
+    assert web.stalled
+    web.frozen, web.jobs = None, {}
     web.converge()
     assert web.images == {NEW: 3}
 
