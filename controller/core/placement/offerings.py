@@ -15,7 +15,7 @@ from providers.documents import mapping_in, mappings_in
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from controller.core.model.observed import Memory, UnavailableOffering
+    from controller.core.model.observed import Member, Memory, UnavailableOffering
     from controller.spec.values import Fleet, Pool, SizeChoice
     from providers.base import Catalog, SizeFacts
 
@@ -124,12 +124,13 @@ class PoolOfferings:
     """The available sizes of one pool, by zone and priority. ``zone`` can be a fault domain (``Topology.place_of``).
 
     ``trials`` has the zone and priority in which each half-open refusal is tried. Elsewhere it still applies. With
-    ``spent``, sizes for which this budget has no quota left are unavailable.
+    ``spent``, sizes for which this budget has no quota left are unavailable. ``members`` show which failures a new VM has followed.
     """
 
     pool: Pool
     catalog: Catalog | None
     memory: Memory
+    members: Sequence[Member] = field(default=(), kw_only=True)
     trials: Mapping[UnavailableOffering, tuple[str | None, Priority]] = field(default_factory=dict)
     spent: QuotaBudget | None = None
     _available: dict[tuple[str | None, Priority], tuple[SizeChoice, ...]] = field(
@@ -203,6 +204,19 @@ class PoolOfferings:
             within=unavailable_offerings.within(self.pool.template.document),
         )
 
+    def keeps_failing(self, choice: SizeChoice, zone: str | None, priority: Priority) -> bool:
+        """Whether the delay of a size is over, and no VM has been created since it began.
+
+        Other sizes are tried first then. If passes are rare, none falls into the delay.
+        """
+        return any(
+            not unavailable_offerings.has_new_vm(
+                self.members, unavailable_offerings.last_failure(refusal)
+            )
+            for refusal in self.tries(choice, zone, priority)
+            if unavailable_offerings.delay(refusal.failures)
+        )
+
     def is_trial(self, zone: str | None, priority: Priority) -> bool:
         """Whether every available size is half-open, so that only one VM may be created."""
         sizes = self.available(zone, priority)
@@ -257,7 +271,9 @@ class PoolOfferings:
         choices = self.available(zone, priority)
         if self.pool.size_allocation is _SPREAD:
             choices = tuple(sorted(choices, key=lambda one: (_load(one, present), one.rank)))
-        for choice in costs.paid_first(choices, priority) if costs else choices:
+        if costs:
+            choices = costs.paid_first(choices, priority)
+        for choice in sorted(choices, key=lambda size: self.keeps_failing(size, zone, priority)):
             if budget.tried and budget.tried & frozenset(self.tries(choice, zone, priority)):
                 continue
             if costs and (found := costs.refusal(self.pool, choice.name, priority)):

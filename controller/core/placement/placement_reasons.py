@@ -108,8 +108,10 @@ class Explainer:
         if first is None or size is first or size == first:
             return ""
         zone = self._topology.place_of(cell.domain)
-        refusal = self._offers.refusal(first, zone, cell.priority)
-        return f"; {refusal.detail}" if refusal else ""
+        if refusal := self._offers.refusal(first, zone, cell.priority):
+            return f"; {refusal.detail}"
+        keeps_failing = self._offers.keeps_failing(first, zone, cell.priority)
+        return f"; creations of {first.name} keep failing" if keeps_failing else ""
 
 
 class _Domains:

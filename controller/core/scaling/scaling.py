@@ -512,7 +512,9 @@ def _create(
         placement=context.fleet.placement,
         topology=context.topology,
         layout=layout,
-        offers=PoolOfferings(version, context.observed.catalog, context.memory),
+        offers=PoolOfferings(
+            version, context.observed.catalog, context.memory, members=context.observed.managed
+        ),
         sizes=Counter(
             member.instance.size.lower() for member in context.members_of(pool, current.active)
         ),

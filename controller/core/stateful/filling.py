@@ -173,7 +173,12 @@ class _Filler:
             else replace(where, when_unsatisfiable=WhenUnsatisfiable.RELAX),
             topology=replace(context.topology, eligible=domains),
             layout=layout,
-            offers=PoolOfferings(vacancy.version, context.observed.catalog, context.memory),
+            offers=PoolOfferings(
+                vacancy.version,
+                context.observed.catalog,
+                context.memory,
+                members=context.observed.managed,
+            ),
             sizes=self._sizes(pool),
             domain_room=_room(context, layout.by_domain() + others) if is_free else {},
         )

@@ -271,3 +271,21 @@ def test_error_ends_no_stall(change: Callable[[RunningFleet], None], kind: str) 
 
     web.azure.kind = ""
     assert _reasons(web.watch(15)[1:]) == {None}
+
+
+@pytest.mark.parametrize("minutes", [15, 60])
+@pytest.mark.parametrize("outcome", [CreationOutcome.STUCK, CreationOutcome.ALLOCATION_FAILED])
+def test_rare_passes_try_the_next_size(outcome: CreationOutcome, minutes: int) -> None:
+    """The third attempt has the second size, although the delay of the first is over before each pass."""
+    first, second = "Standard_D2s_v5", "Standard_D2as_v5"
+    web = RunningFleet(sizes=[first, second])
+    web.scenario(creations=(CreationFault(outcome, 99, size=first, at=web.region.clock.elapsed),))
+    web.edit(replicas=4)
+    attempts = []
+    for _ in range(8):
+        web.new_process()
+        web.one_pass()
+        attempts += web.plan.creates
+        web.skip(minutes)
+    assert [step.size for step in attempts] == [first, first, second]
+    assert f"creations of {first} keep failing" in attempts[-1].why
