@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
+from controller.core.disruption import drain_hooks
 from controller.core.disruption.candidate import Candidate, Effect, begun
 from controller.core.model.availability import Answer, AvailabilitySource, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -113,7 +114,7 @@ def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRe
 
 
 def _is_overdue(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    if record.acted_at is None:
+    if record.acted_at is None or drain_hooks.awaits_cancel(context, member, record):
         return False
     if record.action is not Action.INSTALL_PATCHES:
         return context.now >= record.acted_at + progress_deadline(context.fleet)
