@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption import drain_hooks
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -130,6 +131,8 @@ def _next_attempt(
     later = [one for one in actions if _LEVEL[one] >= _LEVEL[record.action] + bool(record.acted_at)]
     if record.acted_at is None:
         return replace(tried, action=later[0] if later else actions[0])
+    if drain_hooks.awaits_cancel(context, member, record):
+        return _in_grace(context, tried, context.now + failures.grace_period(context.fleet))
     due = max(_due(context, member), record.acted_at + failures.grace_period(context.fleet))
     if context.now < due:
         return _in_grace(context, tried, due)

@@ -206,7 +206,10 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
             continue
         record = context.disruption_records.get(member.name)
         # After a request, the time starts again.
-        is_requested = record is not None and record.is_in_progress(member.instance, context.now)
+        is_requested = record is not None and (
+            record.is_in_progress(member.instance, context.now)
+            or drain_hooks.awaits_cancel(context, member, record)
+        )
         phase, since = context.availability[member.name].phase, context.since(member)
         may_be_due_to_hook = phase is Phase.UNHEALTHY and since > hooked.get(member.name, since)
         if not (is_requested or may_be_due_to_hook):

@@ -41,3 +41,28 @@ def test_operation_goes_on() -> None:
     web.edit(operations=[{"id": "kernel", "do": "Restart", "members": "all"}])
     from_cron(web)
     assert web.names("restart") == web.names("restore") == [vm(1), vm(2), vm(3)]
+
+
+@pytest.mark.parametrize("single_passes", [False, True])
+def test_repaired_vm_stays(*, single_passes: bool) -> None:
+    """A VM that a restart has repaired is neither redeployed nor replaced."""
+    web = with_hook(repair={"graceMinutes": 10})
+    set_health(web, vm(1), Health.UNHEALTHY)
+    while not web.sent("restart") and web.minute < 120:
+        web.new_process()
+        web.one_pass()
+        web.skip(15)
+    if single_passes:
+        from_cron(web)
+    else:
+        web.new_process()
+        web.converge()
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+def test_broken_vm_is_replaced() -> None:
+    """A VM that stays unhealthy after ``Cancel`` gets all actions of the repair."""
+    web = with_hook(Health.UNHEALTHY, repair={"graceMinutes": 10})
+    set_health(web, vm(1), Health.UNHEALTHY)
+    from_cron(web)
+    assert web.names("restart") == web.names("redeploy") == web.names("delete") == [vm(1)]
