@@ -42,10 +42,11 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
     records = records_by_name(observed) if memory.hook_answers else {}
     hooked = hooks_act_since(observed) if memory.not_serving_since else {}
+    awaiting = _awaiting_cancel(observed, now) if memory.not_serving_since else set()
     known = {
         (name, phase): since
         for name, phase, since in memory.not_serving_since
-        if not (phase is Phase.UNHEALTHY and since > hooked.get(name, since))
+        if not (phase is Phase.UNHEALTHY and (name in awaiting or since > hooked.get(name, since)))
     }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
@@ -86,6 +87,18 @@ def hooks_act_since(observed: Observed) -> dict[str, datetime]:
         for name, record in records.items()
         if record.first_drained_at and not record.acted_at
         if record.action is Action.DRAIN or (pace.drain_hooks and name not in unaffected)
+    }
+
+
+def _awaiting_cancel(observed: Observed, now: datetime) -> set[str]:
+    """Return the VMs whose probe says nothing about their request yet, because drain hooks have not been undone."""
+    records = records_by_name(observed)
+    if not (records and read_pace(observed).drain_hooks):
+        return set()
+    return {
+        one.name
+        for one in observed.abnormal
+        if one.name in records and records[one.name].is_back_but_drained(one.instance, now)
     }
 
 

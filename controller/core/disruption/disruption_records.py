@@ -25,7 +25,7 @@ from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import LEAVING
 from controller.spec.values import Action
-from providers.base import Health, ProvisioningState
+from providers.base import Health, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -231,6 +231,13 @@ class DisruptionRecord:
         if self.acted_at is None:
             return False
         return now < self.acted_at + SETTLE_TIME or is_busy(instance)
+
+    def is_back_but_drained(self, instance: Instance, now: datetime) -> bool:
+        """Whether the VM runs after its request, and its drain is the next thing to undo."""
+        if not (self.acted_at and self.drained_at) or self.stays_drained or self.is_by_person:
+            return False
+        is_running = instance.power_state is PowerState.RUNNING
+        return is_running and not self.is_in_progress(instance, now)
 
     def patch_result(self, instance: Instance) -> PatchResult | None:
         """Return the result of the patches that this record has requested, or of later ones; None if there is none yet."""

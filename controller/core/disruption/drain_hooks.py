@@ -12,7 +12,6 @@ from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import read_pace
 from controller.core.model import roles
 from controller.core.model.tags import VALUE_LIMIT
-from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -36,10 +35,7 @@ def to_cancel(context: PlanningContext, member: Member) -> Iterable[str]:
 
 def awaits_cancel(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
     """Whether a VM runs after its request, and no pass has begun to undo its drain. Until then a hook may make its probe fail."""
-    if not (record.acted_at and record.drained_at) or record.stays_drained or record.is_by_person:
-        return False
-    is_running = member.instance.power_state is PowerState.RUNNING
-    is_back = is_running and not record.is_in_progress(member.instance, context.now)
+    is_back = record.is_back_but_drained(member.instance, context.now)
     return is_back and bool(to_cancel(context, member))
 
 

@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.spec.values import Action
 from providers.base import Health
-from tests.harness.running_fleet import RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -21,7 +22,7 @@ def with_hook(after_cancel: Health = Health.HEALTHY, **spec: Any) -> RunningFlee
         return HookResult.DONE
 
     drain = {"hooks": ["leave"], "timeoutMinutes": 5}
-    web = RunningFleet({"leave": leave}, drain=drain, update=quick(), **spec)
+    web = RunningFleet({"leave": leave}, drain=drain, **{"update": quick(), **spec})
     return web
 
 
@@ -66,3 +67,36 @@ def test_broken_vm_is_replaced() -> None:
     set_health(web, vm(1), Health.UNHEALTHY)
     from_cron(web)
     assert web.names("restart") == web.names("redeploy") == web.names("delete") == [vm(1)]
+
+
+def suspend_for_a_while(web: RunningFleet) -> None:
+    web.edit(suspend=True)
+    web.run(30)
+    web.edit(suspend=None)
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+def test_daemon_keeps_repaired_vm(*, is_held: bool) -> None:
+    """A daemon that remembers the failure also sends ``Cancel`` before it judges the restart."""
+    web = with_hook(repair={"graceMinutes": 10})
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.until(lambda: web.sent("restart"))
+    if is_held:
+        web.hold(vm(1))
+    suspend_for_a_while(web)
+    web.run(30)
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+def test_no_rollback_for_a_drained_vm() -> None:
+    """The time for which a reimaged VM has waited for ``Cancel`` does not count against its template."""
+    web = with_hook(update=quick(bake=300))
+    web.missing = 1
+    web.edit(NEW)
+    web.run(20)
+    web.ask(vm(4), action=Action.REIMAGE)
+    web.until(lambda: web.sent("reimage"))
+    suspend_for_a_while(web)
+    web.run(30)
+    assert web.rollout.state == "Rolling"
+    assert vm(4) in web.serving
