@@ -172,7 +172,8 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     ):
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
     if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
-        outcomes.add(one, record, Stage.PENDING, obstacle)
+        keep = outcomes.restore if record.restoring else outcomes.add
+        keep(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
         if record.waits and one.effect < Effect.FORBIDS and _is_next(context, one, record):

@@ -100,3 +100,23 @@ def test_no_rollback_for_a_drained_vm() -> None:
     web.run(30)
     assert web.rollout.state == "Rolling"
     assert vm(4) in web.serving
+
+
+def test_cancel_is_repeated_while_repair_waits() -> None:
+    """A held VM serves again when its hook recovers, also after the grace period."""
+
+    def leave(call: HookCall) -> HookResult:
+        if call.phase is HookPhase.CANCEL:
+            if web.minute < 60:
+                return HookResult.FAILED
+            set_health(web, call.member, Health.HEALTHY)
+        return HookResult.DONE
+
+    drain = {"hooks": ["leave"], "timeoutMinutes": 5}
+    web = RunningFleet({"leave": leave}, drain=drain, repair={"graceMinutes": 10})
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.until(lambda: web.sent("restart"))
+    web.hold(vm(1))
+    web.run(35)
+    assert web.stalled
+    web.until(lambda: vm(1) in web.serving)
