@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale import planning
+from controller.core.autoscale.counts import has_open_edit
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
 from controller.core.disruption import marking, repair
@@ -158,6 +159,8 @@ def _outages(context: PlanningContext) -> tuple[str, ...]:
 def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:
     approval = plan.approval
     is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
+    # The autoscaler deletes the VMs of an edit later, as it does for falling demand.
+    follows_edit = plan.requested_deletions or has_open_edit(context.fleet, context.observed)
     # A frozen fleet records what no later pass could find out: the rollout behind a new VM, and what was made up for lost tags.
     must_record = plan.creates or rollout_notes.has_lost_tags(context.observed)
     is_passive = plan.is_managed_elsewhere or (context.fleet.is_frozen and not must_record)
@@ -177,7 +180,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             context.observed,
             approval,
             context.now,
-            deleted=requested_removal(context) if plan.requested_deletions else 0,
+            deleted=requested_removal(context) if follows_edit else 0,
         ),
         rollout=None if is_passive else advance.new_tag_value(context),
         leaving=draft.disruption_tag,

@@ -152,7 +152,9 @@ def must_wait(
     gone = (
         max(0, recorded - members + len(_with_successor(fleet, observed, now))) if recorded else 0
     )
-    removed = min(gone + requested, max(requested, before - _left(fleet, observed)))
+    to_go = _still_to_go(fleet, observed)
+    left = _left(fleet, observed) - to_go
+    removed = min(gone + requested + to_go, max(requested, before - left))
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 

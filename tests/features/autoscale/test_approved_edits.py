@@ -325,3 +325,25 @@ def test_withdrawn_override_approves_nothing(*, is_edit_first: bool) -> None:
     web.hold(*web.vms, value=None)
     web.run(20)
     assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def minimums(**least: int) -> dict[str, Any]:
+    spec = pools(**least)
+    for pool in spec["pools"]:
+        pool["autoscale"] = {"minReplicas": pool.pop("replicas"), "maxReplicas": 8}
+    return spec
+
+
+@pytest.mark.parametrize("minutes", [2, 20])
+@pytest.mark.parametrize(("second", "waits"), [(5, False), (4, True)])
+def test_edits_of_two_pools_add_up(second: int, minutes: int, *, waits: bool) -> None:
+    """What one pool has lost for a small edit, or has yet to lose, counts towards the next edit of another pool."""
+    web = ScalingFleet(**minimums(a=8, b=8))
+    web.edit(**minimums(a=1, b=8))
+    web.run(minutes)
+    web.edit(**minimums(a=1, b=second))
+    web.run(35)
+    assert web.plan.awaits_approval == waits
+    if waits:
+        web.approve()
+    web.until(lambda: len(web.vms) == 1 + second, 180)
