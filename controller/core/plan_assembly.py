@@ -160,7 +160,8 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
     approval = plan.approval
     is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
     # The autoscaler deletes the VMs of an edit later, as it does for falling demand.
-    follows_edit = plan.requested_deletions or has_open_edit(context.fleet, context.observed)
+    accepts_edit = has_open_edit(context.fleet, context.observed) and not plan.awaits_approval
+    follows_edit = plan.requested_deletions or accepts_edit
     # A frozen fleet records what no later pass could find out: the rollout behind a new VM, and what was made up for lost tags.
     must_record = plan.creates or rollout_notes.has_lost_tags(context.observed)
     is_passive = plan.is_managed_elsewhere or (context.fleet.is_frozen and not must_record)

@@ -347,3 +347,16 @@ def test_edits_of_two_pools_add_up(second: int, minutes: int, *, waits: bool) ->
     if waits:
         web.approve()
     web.until(lambda: len(web.vms) == 1 + second, 180)
+
+
+def test_forgotten_edit_with_a_removed_pool() -> None:
+    """An edit that waits with a removed pool records no deletion, and holds other fleets only for 30 minutes."""
+    web, groups = ScalingFleet(**minimums(a=8, b=2)), frozenset({"source"})
+    web.edit(**minimums(a=3))
+    web.run(35)
+    seen, now = web.last.observed, web.region.clock.now
+    together = replace(seen, others=(Removal(groups, 10, 0),))
+    record = {tags.SCALED_IN: plan(web.fleet, together, web.memory, now).scaled_in}
+    seen = replace(seen, scale_set=replace(seen.scale_set, tags=web.tags | record))
+    assert removal_of(web.fleet, seen, groups, now + timedelta(minutes=31)).removed == 0
+    assert (web.stalled, web.tags.get(tags.SCALED_IN)) == ("ApprovalNeeded", None)
