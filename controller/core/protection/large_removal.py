@@ -47,6 +47,8 @@ if TYPE_CHECKING:
 
 PERIOD = timedelta(minutes=30)
 """Deletions of this period are added up."""
+_RENEWAL = timedelta(minutes=5)
+"""While no VM is gone, a deletion begins the period again, but not in every pass."""
 _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
@@ -188,7 +190,9 @@ def _with_waiting(found: ScaleInRecord, token: str, now: datetime) -> ScaleInRec
 
 def _with_deletion(found: ScaleInRecord, members: int, now: datetime) -> ScaleInRecord:
     before = found.before_now(now)
-    if not before:
+    # An edit that was reverted must not shorten the period of the next one.
+    is_unused = members >= before and now - (found.since or now) > _RENEWAL
+    if not before or is_unused:
         return ScaleInRecord(members, now.replace(microsecond=0))
     return ScaleInRecord(max(before, members), found.since)
 

@@ -360,3 +360,22 @@ def test_forgotten_edit_with_a_removed_pool() -> None:
     seen = replace(seen, scale_set=replace(seen.scale_set, tags=web.tags | record))
     assert removal_of(web.fleet, seen, groups, now + timedelta(minutes=31)).removed == 0
     assert (web.stalled, web.tags.get(tags.SCALED_IN)) == ("ApprovalNeeded", None)
+
+
+def test_reverted_edit_begins_no_period() -> None:
+    """Two scale-ins add up although the 30 minutes after an edit that removed nothing end between them."""
+
+    def spec(rules: dict[str, Any], replicas: int) -> dict[str, Any]:
+        both = pools(a=1, b=replicas)
+        del both["pools"][0]["replicas"]
+        both["pools"][0]["autoscale"] = rules
+        return both
+
+    web = ScalingFleet(8, **spec(autoscale(), 20))
+    web.reach(28)
+    web.edit(**spec(with_target(2), 20))
+    web.run(1)
+    for replicas, minutes in ((20, 26), (12, 6), (4, 5)):
+        web.edit(**spec(autoscale(), replicas))
+        web.run(minutes)
+    assert (len(web.vms), web.stalled) == (20, "ApprovalNeeded")
