@@ -534,6 +534,35 @@ def test_adoption_beside_a_hung_creation(*, is_locked: bool, stalls: str | None)
     assert web.stalled == stalls
 
 
+@pytest.mark.parametrize(
+    ("room", "others", "is_locked", "goes_on"),
+    [(3, 8, False, True), (2, 8, False, False), (3, 15, False, False), (3, 8, True, False)],
+    ids=["fits", "still-full", "large-scale-in", "locked"],
+)
+def test_adoption_while_another_pool_shrinks(
+    room: int, others: int, *, is_locked: bool, goes_on: bool
+) -> None:
+    """A scale-in waits for no person if the deletion of a hung creation in another pool ends the need for an approval."""
+    web = RunningFleet(**pools(a=2, b=others))
+    create_by_hand(web, "anna", "2", {})
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=1),))
+    web.edit(**pools(a=3, b=others))
+    web.run(3)
+    if is_locked:
+        web.lock(web.names("create")[-1])
+    web.edit(**pools(a=room, b=4), adopt=["anna"])
+    web.run(3)
+    web.skip(60)
+    web.one_pass()
+    assert web.plan.awaits_approval
+    assert web.stalled == (None if goes_on else "ApprovalNeeded")
+    web.run(15)
+    assert web.last.converged is goes_on
+    serving = web.serving_by_pool()
+    assert (serving["a"], serving["b"]) == (3, 4 if goes_on else others)
+    assert "anna" in web.serving
+
+
 def test_failures_of_another_pool_hide_no_approval() -> None:
     """A pool whose scale-in needs an approval stalls the fleet in every pass, also while creations in another pool fail."""
     web = RunningFleet(**pools(a=14, b=1), update={"maxSurge": 12})

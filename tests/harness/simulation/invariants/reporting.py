@@ -12,12 +12,13 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
-from controller.core.model.tags import LEAVING
+from controller.core.model.tags import ADOPTED, LEAVING
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from controller.core.model.observed import Observed
     from controller.core.model.steps import Plan, Step
     from controller.core.status.conditions import ConditionHistory
     from controller.engine.pass_report import PassReport
@@ -190,8 +191,27 @@ def plan_is_reported(
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
     needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
+    needs_person = needs_person and not _failures_make_room_for_adopted(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
+
+
+def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
+    """Whether the pools with adopted VMs are too large only by failed creations, and the others shrink by little."""
+    if plan.approval is None or "spec.adopt" not in plan.approval.why:
+        return False
+    now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
+    counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
+    kept = {one.instance for one in plan.blocked if _CONDITION_OF.get(one.reason) == "Locked"}
+    free = (vm for vm in counted if vm.name not in kept)
+    failed = Counter(vm.pool or "" for vm in free if classify(vm.instance, now) in failures)
+    wanted = Counter({pool: count.desired for pool, count in plan.counts.items()})
+    surplus = Counter(vm.pool or "" for vm in counted) - wanted
+    full = {vm.pool or "" for vm in counted if ADOPTED in vm.instance.tags} & surplus.keys()
+    if not full or not surplus.keys() <= wanted.keys():
+        return False
+    left = surplus - failed
+    return full.isdisjoint(left) and not _is_large(left.total(), plan.desired)
 
 
 def _is_large(removed: int, left: int) -> bool:
