@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect
@@ -10,7 +11,8 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance
 from controller.core.rollout.progress import State
-from controller.core.stateful.names import bound_zone, unusable_zone
+from controller.core.stateful.inventory import taken_by_unmanaged
+from controller.core.stateful.names import bound_zone, slot_of, unusable_zone
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -32,8 +34,13 @@ def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
 
 
 def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | None:
-    """Return that the disks of a VM are in a zone where its slot may get no new one."""
-    zone = bound_zone(context.fleet, one.member.instance) if one.action is Action.REPLACE else None
+    """Return that the slot of a VM may get no new one: an unmanaged VM has it too, or its disks are in an unusable zone."""
+    if one.action is not Action.REPLACE or context.fleet.identity is None:
+        return None
+    for slot, taken in taken_by_unmanaged(context):
+        if slot == slot_of(context.fleet.ref, one.member.instance):
+            return replace(taken, instance=one.member.name)
+    zone = bound_zone(context.fleet, one.member.instance)
     if zone is None or zone in context.topology.eligible:
         return None
     return Blocked(Prevented.SLOT, unusable_zone(zone), one.member.name)

@@ -12,7 +12,13 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.locks import describe_scope, read_only_lock
 from controller.core.rollout.versions import known_templates
 from controller.core.stateful import documents, record
-from controller.core.stateful.names import DiskName, disk_named, unusable_zone
+from controller.core.stateful.names import (
+    DiskName,
+    disk_named,
+    has_wanted_slot,
+    slot_of,
+    unusable_zone,
+)
 from controller.core.stateful.nat_rules import with_nat_rules
 from providers.slots import ResourceState
 
@@ -86,6 +92,18 @@ class Inventory:
 def recorded(context: PlanningContext) -> set[DiskName]:
     """Return the disks that the scale set records."""
     return record.recorded_disks(context.observed)
+
+
+@once_per_context
+def taken_by_unmanaged(context: PlanningContext) -> list[tuple[Slot, Blocked]]:
+    """Return the wanted slots that get no new VM because an unmanaged one has them, each with what to do."""
+    found = []
+    for member in context.by_phase.unmanaged:
+        slot = slot_of(context.fleet.ref, member.instance)
+        if slot and has_wanted_slot(context.fleet, member.instance):
+            words = f"slot {slot.key} is used by {member.name}, which is not managed; add the VM to spec.adopt, or delete it"
+            found.append((slot, Blocked(Prevented.SLOT, words)))
+    return found
 
 
 def take_inventory(context: PlanningContext, slot: Slot, template: Template) -> Inventory:

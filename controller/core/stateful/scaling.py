@@ -13,7 +13,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.stateful import filling, inventory, record
-from controller.core.stateful.names import disk_named, disks_of, has_wanted_slot, slot_of
+from controller.core.stateful.names import disk_named, disks_of, slot_of
 from providers.slots import ResourceState
 
 if TYPE_CHECKING:
@@ -88,15 +88,7 @@ def _explain_taken_slots(context: PlanningContext, draft: PlanDraft) -> None:
         else one
         for one in draft.blocked
     ]
-    draft.blocked += _of_unmanaged(context)
-
-
-def _of_unmanaged(context: PlanningContext) -> Iterator[Blocked]:
-    for member in context.by_phase.unmanaged:
-        slot = slot_of(context.fleet.ref, member.instance)
-        if slot and has_wanted_slot(context.fleet, member.instance):
-            words = f"slot {slot.key} is used by {member.name}, which is not managed; add the VM to spec.adopt, or delete it"
-            yield Blocked(Prevented.SLOT, words)
+    draft.blocked += (blocked for _, blocked in inventory.taken_by_unmanaged(context))
 
 
 def _record(context: PlanningContext, draft: PlanDraft) -> str:

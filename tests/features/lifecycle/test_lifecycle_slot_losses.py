@@ -20,8 +20,14 @@ from controller.spec.values import Action
 from providers.base import InstanceRequest, Priority, SingleDelete, TagChange
 from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
-from providers.simulated.world import attachments
-from providers.simulated.world.scenario import Call, CallFailure, CallFault, ZoneOutage
+from providers.simulated.world import attachments, events
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    ForeignInstance,
+    ZoneOutage,
+)
 from providers.slots import ResourceRequest, ResourceType
 from tests.harness.running_fleet import NEW, SIZES, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, disks_of, with_disks
@@ -257,6 +263,20 @@ def test_edit_that_loses_data_is_refused(before: dict[str, Any], edit: dict[str,
     web.edit(**edit)
     web.run(20)
     assert (web.requests, web.stalled) == ([], "IdentityMismatch")
+
+
+def test_vm_stays_while_a_copy_has_its_slot() -> None:
+    """A rollout keeps the VM whose tags an unmanaged copy has, because its slot would get no new one."""
+    web = RunningFleet(template=with_disks(), identity={}, update=quick(0))
+    web.missing = 1
+    original = web.vms[vm(2)]
+    copy = ForeignInstance(0, "copy", zone="1", scale_set="web", tags=original.tags)
+    events.apply(web.region.world, copy, web.region.clock.elapsed)
+    web.edit(template=with_disks(NEW))
+    web.run(40)
+    assert (original.name in web.serving, web.stalled) == (True, "SlotUnusable")
+    web.by_hand("copy", TagChange(dict.fromkeys(original.tags)))
+    web.until(lambda: web.images[NEW] == 3)
 
 
 def test_vm_without_tags_keeps_its_slot() -> None:
