@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.stateful.names import Slot
     from controller.spec.values import Template
-    from providers.base import Document
+    from providers.base import Document, Instance
     from providers.slots import SlotResource
 
 
@@ -101,9 +101,20 @@ def taken_by_unmanaged(context: PlanningContext) -> list[tuple[Slot, Blocked]]:
     for member in context.by_phase.unmanaged:
         slot = slot_of(context.fleet.ref, member.instance)
         if slot and has_wanted_slot(context.fleet, member.instance):
-            words = f"slot {slot.key} is used by {member.name}, which is not managed; add the VM to spec.adopt, or delete it"
+            advice = _advice_for_unmanaged(context, slot, member.instance)
+            words = f"slot {slot.key} is used by {member.name}, which is not managed; {advice}"
             found.append((slot, Blocked(Prevented.SLOT, words)))
     return found
+
+
+def _advice_for_unmanaged(context: PlanningContext, slot: Slot, instance: Instance) -> str:
+    """A second managed VM in a slot would stop the whole fleet, so adoption is advised only for the first."""
+    ref, name = context.fleet.ref, instance.name
+    if all(slot_of(ref, one.instance) != slot for one in context.by_phase.active):
+        return "add the VM to spec.adopt, or delete it"
+    if slot_of(ref, replace(instance, tags={})):
+        return f"detach the disks and NICs of the slot from {name}"
+    return f"remove the tag {tags.SLOT} from {name}, or delete {name}"
 
 
 def take_inventory(context: PlanningContext, slot: Slot, template: Template) -> Inventory:

@@ -279,6 +279,19 @@ def test_vm_stays_while_a_copy_has_its_slot() -> None:
     web.until(lambda: web.images[NEW] == 3)
 
 
+def test_advice_for_a_copy_frees_the_slot() -> None:
+    """Adoption is not advised for a copy, because two managed VMs in one slot stop the whole fleet."""
+    web = RunningFleet(template=with_disks(), identity={})
+    copy = ForeignInstance(0, "copy", zone="1", scale_set="web", tags=web.vms[vm(2)].tags)
+    events.apply(web.region.world, copy, web.region.clock.elapsed)
+    web.run(2)
+    (blocked,) = web.plan.blocked
+    assert blocked.detail.endswith(f"; remove the tag {tags.SLOT} from copy, or delete copy")
+    web.by_hand("copy", TagChange({tags.SLOT: None}))
+    web.converge()
+    assert web.stalled is None
+
+
 def test_vm_without_tags_keeps_its_slot() -> None:
     """A VM that has lost its tags gets no second one beside it, and has its slot again when it is adopted."""
     web = SlotFleet()
