@@ -265,7 +265,7 @@ def test_edit_that_loses_data_is_refused(before: dict[str, Any], edit: dict[str,
     assert (web.requests, web.stalled) == ([], "IdentityMismatch")
 
 
-def test_vm_stays_while_a_copy_has_its_slot() -> None:
+def test_copied_vm_is_not_replaced() -> None:
     """A rollout keeps the VM whose tags an unmanaged copy has, because its slot would get no new one."""
     web = RunningFleet(template=with_disks(), identity={}, update=quick(0))
     web.missing = 1
