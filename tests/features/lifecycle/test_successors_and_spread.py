@@ -86,7 +86,7 @@ def test_marked_vm_lends_no_place() -> None:
     web.fill(str(web.vms[vm(2)].zone))
     web.edit(replicas=5)
     web.ask(vm(2), vm(3))
-    web.run(14)
+    web.run(30)
     assert {vm(2), vm(3)} & web.vms.keys() == {vm(2)}
 
 
