@@ -74,7 +74,10 @@ def _matches(
     marked: list[Member],
     substitutes: int,
 ) -> dict[int, Member]:
-    """Return the failed or marked VM that each new VM replaces, by its position among the choices."""
+    """Return the failed or marked VM that each new VM replaces, by its position among the choices.
+
+    ``substitutes`` of the new VMs are for marked ones.
+    """
     numbers = [number for number, choice in enumerate(choices) if not choice.is_move]
     placed = {number: choices[number].cell for number in numbers}
     found = _keeping_the_mix(context, placed, marked) if len(marked) <= substitutes else {}

@@ -180,7 +180,9 @@ def is_late(warm_draft: WarmPoolDraft, member: Member) -> bool:
 def _is_available(warm_draft: WarmPoolDraft, pool: Pool, member: Member) -> bool:
     context, stage = warm_draft.context, warm_draft.entry(member).stage
     is_running = member.instance.power_state is PowerState.RUNNING
-    if fitness.defect(context, pool, member) or (is_late(warm_draft, member) and not is_running):
+    # If the VM runs, it may be only the pass that is late.
+    has_timed_out = is_late(warm_draft, member) and not is_running
+    if fitness.defect(context, pool, member) or has_timed_out:
         return False
     if is_deallocated(member):
         return stage is not WarmStage.NEW and _may_start(context, pool, member)
