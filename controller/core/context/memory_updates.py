@@ -42,7 +42,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     """Remember since when each managed VM has been in a phase other than Running, and forget what concerns VMs that no longer exist."""
     records = records_by_name(observed) if memory.hook_answers else {}
     hooked = hooks_act_since(observed) if memory.not_serving_since else {}
-    awaiting = _awaiting_cancel(observed, now) if memory.not_serving_since else set()
+    awaiting = _awaiting_cancel(memory, observed, now) if memory.not_serving_since else set()
     known = {
         (name, phase): since
         for name, phase, since in memory.not_serving_since
@@ -90,12 +90,17 @@ def hooks_act_since(observed: Observed) -> dict[str, datetime]:
     }
 
 
-def _awaiting_cancel(observed: Observed, now: datetime) -> set[str]:
+def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[str]:
     """Return the VMs whose probe says nothing about their request yet, because drain hooks have not been undone."""
     records = records_by_name(observed)
     if not (records and read_pace(observed).drain_hooks):
         return set()
-    return {
+    asked = {one.call.member for one in memory.hook_answers if one.call.phase is HookPhase.CANCEL}
+    # The end of a drain is recorded one pass before its hooks are called.
+    unsent = {
+        name for name, record in records.items() if record.restoring and record.acted_at
+    } - asked
+    return unsent | {
         one.name
         for one in observed.abnormal
         if one.name in records and records[one.name].is_back_but_drained(one.instance, now)

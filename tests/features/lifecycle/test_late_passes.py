@@ -102,6 +102,21 @@ def test_no_rollback_for_a_drained_vm() -> None:
     assert vm(4) in web.serving
 
 
+@pytest.mark.parametrize("passes", range(6))
+def test_pause_causes_no_rollback(passes: int) -> None:
+    """A daemon can pause after any pass between the reimage of a new VM and its ``Cancel``."""
+    web = with_hook(update=quick(bake=300))
+    web.missing = 1
+    web.edit(NEW)
+    web.run(20)
+    web.ask(vm(4), action=Action.REIMAGE)
+    web.until(lambda: web.sent("reimage"))
+    web.run(passes)
+    web.skip(15)
+    web.run(10)
+    assert (web.rollout.state, vm(4) in web.serving) == ("Rolling", True)
+
+
 def test_cancel_is_repeated_while_repair_waits() -> None:
     """A held VM serves again when its hook recovers, also after the grace period."""
 
