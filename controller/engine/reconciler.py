@@ -28,7 +28,7 @@ from controller.core.status.problems import with_problems
 from controller.engine.execute.outcome import ExecutionContext
 from controller.engine.execute.steps import execute
 from controller.engine.hooks.waiting import releasing
-from controller.engine.observe import confirmations, kept_quota, protected_members
+from controller.engine.observe import confirmations, kept_quota, protected_members, stateful
 from controller.engine.observe.autoscale import seconds_to_next_change
 from controller.engine.observe.cost import keeper_for
 from controller.engine.observe.fleet import observe
@@ -86,6 +86,8 @@ CONFIRMATIONS = (
     Confirmation(confirmations.needs_same_name, confirmations.read_same_name),
     # The list may show the former pool of VMs after a renaming, and then others would be created in their place.
     Confirmation(confirmations.needs_removed_pools, confirmations.read_removed_pools),
+    # A slot loses its VM before it gets the next one, which a missing or stray disk would prevent.
+    Confirmation(stateful.needs_slots_to_vacate, stateful.read_slots_to_vacate, repeats=True),
     # The list may show VMs that no longer exist, and then too many others would be deleted (decision 0018).
     Confirmation(confirmations.needs_each_member, confirmations.read_each_member),
     # Last, because the others change which VMs are deleted. So does each protected VM that is found.

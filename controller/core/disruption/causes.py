@@ -199,6 +199,7 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     if obstacle:
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
     one = outdated.with_permitted_template(context, one)
+    one = slots.unless_unusable(context, one)
     one = one.hindered(_lacking_helper(context, one), Effect.FORBIDS, needs_person=True)
     if one.action is Action.REPLACE:
         one = one.hindered(

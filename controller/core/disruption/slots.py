@@ -5,14 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Candidate, Effect
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.protection import disruption_blockers
-from controller.core.rollout import advance
+from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
-from controller.core.stateful.inventory import taken_by_unmanaged
+from controller.core.stateful import inventory
 from controller.core.stateful.names import bound_zone, slot_of, unusable_zone
+from controller.core.stateful.reads import slot_to_check
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -37,13 +39,42 @@ def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | 
     """Return that the slot of a VM may get no new one: an unmanaged VM has it too, or its disks are in an unusable zone."""
     if one.action is not Action.REPLACE or context.fleet.identity is None:
         return None
-    for slot, taken in taken_by_unmanaged(context):
+    for slot, taken in inventory.taken_by_unmanaged(context):
         if slot == slot_of(context.fleet.ref, one.member.instance):
             return replace(taken, instance=one.member.name)
     zone = bound_zone(context.fleet, one.member.instance)
     if zone is None or zone in context.topology.eligible:
         return None
     return Blocked(Prevented.SLOT, unusable_zone(zone), one.member.name)
+
+
+def unless_unusable(context: PlanningContext, one: Candidate) -> Candidate:
+    """Keep a working VM whose successor could not get the disks and NICs of its slot.
+
+    The replacements behind it wait, because the search for a usable slot could take reads of all disks in each pass.
+    """
+    if one.action is not Action.REPLACE or not (unusable := _unusable(context)):
+        return one
+    if own := unusable.get(one.member.name):
+        return one.hindered(own, Effect.FORBIDS, needs_person=True)
+    slot = slot_to_check(context.fleet, context.observed, one.member)
+    if slot is None or slot.key in context.observed.slots:
+        return one
+    return one.hindered(unusable[min(unusable)], Effect.DELAYS, needs_person=True)
+
+
+@once_per_context
+def _unusable(context: PlanningContext) -> dict[str, Blocked]:
+    """Return the obstacles in the slots that were read, by the names of their working VMs."""
+    found = {}
+    for member in context.by_phase.active if context.observed.slots else ():
+        slot = slot_to_check(context.fleet, context.observed, member)
+        if slot and slot.key in context.observed.slots:
+            template = sources.successor_template(context, member)
+            needed = inventory.take_inventory(context, slot, template)
+            if obstacle := inventory.obstacle(context, needed):
+                found[member.name] = obstacle
+    return found
 
 
 def depends_on_spec(context: PlanningContext, one: Candidate) -> bool:

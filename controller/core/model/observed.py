@@ -386,7 +386,7 @@ class Observed:
         backend_pools: Backend pools of the templates and VMs by id in lower case. They are read only while VMs are marked.
         maybe_drained: VMs that a hook may have drained, if the records of that were lost with the tags.
         missing_images: Images in use that no longer exist.
-        slots: The disks, snapshots and NICs of each slot without a VM, by its key. Other slots are not read.
+        slots: The disks, snapshots and NICs of each slot that lacks a VM or is about to, by its key. Others are not read.
         decided_counts: The value of the tag ``evenkeel-replicas`` that this pass has decided; None if it decides none.
         old_set: The set of ``spec.migrateFrom``; None if it was not read, cannot be read or does not exist.
         old_set_error: Why it cannot be read; empty if Azure has answered, None if it was not asked.

@@ -61,6 +61,14 @@ def has_earlier(context: PlanningContext, pool: Pool) -> bool:
     return progress is not None and _earlier(context, pool, progress) is not None
 
 
+def successor_template(context: PlanningContext, member: Member) -> Template:
+    """Return the template that the successor of a VM would get now."""
+    pool = context.pools[member.name]
+    source = find_sources(context, (member.name,)).get(pool.name)
+    earlier = source.earlier if source and source.allowed == 0 else None
+    return (earlier or pool).template
+
+
 def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
     """Say why no template is permitted for the successor of a VM; None if one is."""
     pool = context.pools[member.name]

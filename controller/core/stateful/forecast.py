@@ -29,11 +29,14 @@ def carried_out(
         for disk in disks_of(fleet.ref, member.instance) if slot else ():
             one = SlotResource(disk.id(fleet.ref), _READY, zone=member.instance.zone)
             found.setdefault(disk.slot.key, {})[one.id.lower()] = _as_kept(fleet, one)
+    deleted = {name.lower() for name in plan.victims}
     for key, resources in observed.slots.items():
         for one in resources:
-            is_busy = one.state is ResourceState.BUSY
-            found.setdefault(key, {})[one.id.lower()] = (
-                replace(one, state=_READY) if is_busy else one
+            is_detached = one.used_by and one.used_by.rpartition("/")[2].lower() in deleted
+            found.setdefault(key, {})[one.id.lower()] = replace(
+                one,
+                state=_READY if one.state is ResourceState.BUSY else one.state,
+                used_by=None if is_detached else one.used_by,
             )
     for step in plan.preparations:
         request, of_slot = step.request, found[step.slot]

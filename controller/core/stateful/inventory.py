@@ -1,4 +1,4 @@
-"""What exists of a slot without a VM, and whether a new VM may get it. In doubt the slot stays without one."""
+"""What exists of a slot, and whether a new VM may get it. In doubt the slot stays without one."""
 
 from __future__ import annotations
 
@@ -152,19 +152,23 @@ def obstacle(context: PlanningContext, inventory: Inventory) -> Blocked | None:
             words = f"{lock.level} lock {describe_scope(ref, lock.scope)}"
             return Blocked(Prevented.LOCKED, f"{where}: {words}")
     problems = (
-        *(words for one in inventory.needed for words in _of_resource(context, one)),
+        *(
+            words
+            for one in inventory.needed
+            for words in _of_resource(context, inventory.slot, one)
+        ),
         *(words for one in inventory.disks for words in _of_disk(context, inventory, one)),
         *_of_zones(context, inventory),
     )
     return Blocked(Prevented.SLOT, f"{where}: {problems[0]}") if problems else None
 
 
-def _of_resource(context: PlanningContext, one: SlotResource) -> Iterator[str]:
+def _of_resource(context: PlanningContext, slot: Slot, one: SlotResource) -> Iterator[str]:
     # One without ``evenkeel-owner`` is accepted: a person has restored it from a backup.
     ours = tags.owner_mark(context.fleet.ref)
     if one.tags.get(tags.OWNER, ours) != ours:
         yield f"{one.name} belongs to another fleet; to use it here, remove its tag {tags.OWNER}"
-    if one.used_by and not _is_of_fleet(context, one.used_by):
+    if one.used_by and not _is_of_slot(context, slot, one.used_by):
         yield f"{one.name} is attached to {one.used_by.rpartition('/')[2]}; detach it"
     if one.state is ResourceState.FAILED:
         yield (
@@ -173,12 +177,12 @@ def _of_resource(context: PlanningContext, one: SlotResource) -> Iterator[str]:
         )
 
 
-def _is_of_fleet(context: PlanningContext, vm_id: str) -> bool:
-    """Whether a VM may be one of the slot: a deleted one that Azure is still detaching, or one that was just created."""
+def _is_of_slot(context: PlanningContext, slot: Slot, vm_id: str) -> bool:
+    """Whether a VM may be one of a slot. An unlisted one may be deleted and not yet detached, or just created."""
     name = vm_id.rpartition("/")[2].lower()
-    # The slot is vacant, so a VM that is listed has another one.
-    if any(one.name.lower() == name for one in context.by_phase.active):
-        return False
+    for member in context.by_phase.active:
+        if member.name.lower() == name:
+            return slot_of(context.fleet.ref, member.instance) == slot
     return (
         serial_of(name) is not None and name.rpartition("-")[0] == context.fleet.vm_prefix.lower()
     )

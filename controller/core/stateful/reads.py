@@ -1,18 +1,22 @@
-"""Which disks, snapshots and NICs a pass reads: those of slots without a VM. A complete fleet costs no request."""
+"""Which disks, snapshots and NICs a pass reads: those of slots that lack a VM or are about to. A fleet at rest costs no request."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.model.availability import Phase, classify
+from controller.core.model.disruptions import Stage
 from controller.core.rollout.versions import known_templates
 from controller.core.stateful import documents, record
-from controller.core.stateful.names import DiskName, Slot, disk_named, slot_of
+from controller.core.stateful.names import DiskName, Slot, disk_named, has_wanted_slot, slot_of
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from controller.core.model.observed import Observed
+    from controller.core.model.observed import Member, Observed
+    from controller.core.model.steps import Plan
     from controller.spec.values import Fleet
     from providers.slots import SlotResource
 
@@ -24,6 +28,26 @@ def vacant_slots(fleet: Fleet, observed: Observed) -> list[Slot]:
     taken = {slot_of(fleet.ref, one.instance) for one in observed.members}
     wanted = (Slot(pool.name, n + 1) for pool in fleet.pools for n in range(pool.count))
     return [one for one in wanted if one not in taken]
+
+
+def slot_to_check(fleet: Fleet, observed: Observed, member: Member) -> Slot | None:
+    """Return the slot that must be usable before a VM is replaced. A VM that is down is no loss, and its disks may be unreadable."""
+    may_work = classify(member.instance, observed.observed_at) in {Phase.RUNNING, Phase.DEGRADED}
+    is_wanted = fleet.identity is not None and has_wanted_slot(fleet, member.instance)
+    return slot_of(fleet.ref, member.instance) if may_work and is_wanted else None
+
+
+def slots_to_vacate(fleet: Fleet, observed: Observed, plan: Plan) -> list[Slot]:
+    """Return the slots that were not read, although a plan begins or continues to replace their VMs."""
+    if fleet.identity is None:
+        return []
+    replaced = {
+        work.instance
+        for work in plan.disruptions
+        if work.action is Action.REPLACE and work.stage not in {Stage.PENDING, Stage.RESTING}
+    }
+    slots = (slot_to_check(fleet, observed, vm) for vm in observed.managed if vm.name in replaced)
+    return [slot for slot in slots if slot and slot.key not in observed.slots]
 
 
 def ids_to_read(

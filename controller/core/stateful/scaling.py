@@ -14,6 +14,7 @@ from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.steps import Create
 from controller.core.stateful import filling, inventory, record
 from controller.core.stateful.names import disk_named, disks_of, slot_of
+from controller.core.stateful.reads import vacant_slots
 from providers.slots import ResourceState
 
 if TYPE_CHECKING:
@@ -106,8 +107,9 @@ def _record(context: PlanningContext, draft: PlanDraft) -> str:
 
 def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """Say which resources slots wait for, and remind of a consent that is no longer needed."""
-    for key, resources in context.observed.slots.items() if draft.preparing else ():
-        for one in resources:
+    vacant = vacant_slots(context.fleet, context.observed) if draft.preparing else ()
+    for key in (slot.key for slot in vacant):
+        for one in context.observed.slots.get(key, ()):
             if one.state is ResourceState.BUSY:
                 yield f"slot {key} waits until Azure has completed the change of {one.name}"
             elif one.used_by:

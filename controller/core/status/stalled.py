@@ -71,6 +71,9 @@ ROLLOUT_STUCK = "RolloutStuck"
 _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
+_STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
+"""Waits of single VMs that have one, too."""
+
 REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
 """A new VM has not served for long, so the VM that it should replace is kept."""
 
@@ -153,10 +156,8 @@ def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:
 
 
 def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
-    is_overdue = any(
-        work.waits and work.waits.reason is Prevented.DRAIN_STUCK for work in plan.disruptions
-    )
-    usual = Prevented.DRAIN_STUCK.value if is_overdue else ROLLOUT_STUCK
+    waits = {work.waits.reason for work in plan.disruptions if work.waits}
+    usual = next((reason.value for reason in _STUCK_WAITS if reason in waits), ROLLOUT_STUCK)
     for rollout in plan.rollouts:
         is_paused_by_lost_tags = (
             rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST

@@ -1,0 +1,80 @@
+"""The disks of a slot are checked before its working VM is replaced."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from providers.base import Health
+from providers.simulated import slot_resources
+from providers.slots import ResourceRequest
+from tests.harness.running_fleet import NEW, vm
+from tests.harness.slot_fleet import SlotFleet, with_disks
+from tests.harness.tangled_fleet import set_health
+
+pytestmark = pytest.mark.slow
+
+
+def add_stray_disk(web: SlotFleet, name: str) -> None:
+    """Create a disk in a zone that slot 2 is not in."""
+    zone = web.slots["1"].zone
+    request = ResourceRequest(web.disk_id(name), {}, {"diskSizeGB": 32}, zone, "Premium_LRS")
+    slot_resources.put(web.region.world, web.fleet.ref, request)
+
+
+def delete_disk(web: SlotFleet, name: str) -> None:
+    del web.region.world.documents[web.disk_id(name).lower()]
+
+
+def lose_second_disk(web: SlotFleet, slot: str) -> None:
+    record = web.slots[slot]
+    storage = record.document["storageProfile"]
+    storage = {**storage, "dataDisks": storage["dataDisks"][:1]}
+    web.region.world.store(replace(record, document={**record.document, "storageProfile": storage}))
+    delete_disk(web, f"web-slot{slot}-lun1")
+
+
+@pytest.mark.parametrize("stray", ["web-slot2-lun1", "web-slot2-lun0-copy1"])
+def test_stray_disk_stops_the_rollout(stray: str) -> None:
+    """A VM is neither drained nor deleted until the disk that would block its successor is gone."""
+    web = SlotFleet(drain={"timeoutMinutes": 5})
+    add_stray_disk(web, stray)
+    web.edit(template=with_disks(NEW, luns=(0, 1)))
+    web.run(40)
+    assert (web.kinds(vm(2)), len(web.serving), web.stalled) == ([], 3, "SlotUnusable")
+    delete_disk(web, stray)
+    web.until(lambda: web.images[NEW] == 3)
+
+
+def test_missing_disk_needs_consent() -> None:
+    """The requested replacement of a VM that has lost a disk waits for ``startEmpty``."""
+    web = SlotFleet(template=with_disks(luns=(0, 1)))
+    lose_second_disk(web, "2")
+    web.ask(vm(2))
+    web.run(20)
+    assert (web.names("delete"), web.stalled) == ([], "SlotUnusable")
+    assert "web-slot2-lun1 is missing" in web.blocked
+    web.edit(identity={"startEmpty": ["2"]})
+    web.until(lambda: vm(4) in web.serving)
+
+
+def test_one_unusable_slot_is_read() -> None:
+    """If all slots have lost a disk, a pass reads only the one whose turn it is."""
+    web = SlotFleet(template=with_disks(luns=(0, 1)))
+    for slot in web.slots:
+        lose_second_disk(web, slot)
+    web.edit(template=with_disks(NEW, luns=(0, 1)))
+    web.run(20)
+    assert (web.names("delete"), len(web.one_pass().observed.slots)) == ([], 1)
+
+
+def test_repair_passes_an_unusable_slot() -> None:
+    """A broken VM is replaced while the replacement of another waits for its disks."""
+    web = SlotFleet(repair={"actions": ["Replace"]})
+    add_stray_disk(web, "web-slot2-lun0-copy1")
+    web.ask(vm(2))
+    web.run(5)
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.until(lambda: vm(4) in web.serving)
+    assert web.names("delete") == [vm(1)]
