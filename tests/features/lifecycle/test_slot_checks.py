@@ -78,3 +78,14 @@ def test_repair_passes_an_unusable_slot() -> None:
     set_health(web, vm(1), Health.UNHEALTHY)
     web.until(lambda: vm(4) in web.serving)
     assert web.names("delete") == [vm(1)]
+
+
+def test_unusable_slot_behind_a_protected_vm() -> None:
+    """The VM that takes the turn of a protected one is checked before it is marked."""
+    web = SlotFleet(template=with_disks(luns=(0, 1)))
+    lose_second_disk(web, "1")
+    web.region.world.store(replace(web.slots["2"], protected=True))
+    web.edit(template=with_disks(NEW, luns=(0, 1)))
+    web.run(20)
+    assert not any(one.disruption_records for one in web.passes)
+    assert web.stalls_of_single_passes(2) == ["SlotUnusable"] * 2
