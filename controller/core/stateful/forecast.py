@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.stateful.names import Slot, disks_of, slot_of
+from controller.core.stateful.names import Slot, disks_of, slot_of, zone_of_disk
 from providers.slots import DiskGrowth, ResourceState, SlotResource
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ def carried_out(
     for member in observed.owned:
         slot = slot_of(fleet.ref, member.instance)
         for disk in disks_of(fleet.ref, member.instance) if slot else ():
-            one = SlotResource(disk.id(fleet.ref), _READY, zone=member.instance.zone)
+            one = SlotResource(disk.id(fleet.ref), _READY, zone=zone_of_disk(member.instance, disk))
             found.setdefault(disk.slot.key, {})[one.id.lower()] = _as_kept(fleet, one)
     deleted = {name.lower() for name in plan.victims}
     for key, resources in observed.slots.items():

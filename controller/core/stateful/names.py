@@ -135,14 +135,19 @@ def bound_zone(fleet: Fleet, instance: Instance) -> str | None:
     slot = slot_of(fleet.ref, instance) if fleet.identity else None
     if fleet.identity is None or slot is None or fleet.identity.leaves(slot.key, instance.zone):
         return None
-    shown = mappings_in(mapping_in(instance.document or {}, "storageProfile"), "dataDisks")
-    redundant = {
-        disk.get("lun")
-        for disk in shown
-        if str(mapping_in(disk, "managedDisk").get("storageAccountType")).endswith("_ZRS")
-    }
-    is_zonal = any(disk.lun not in redundant for disk in disks_of(fleet.ref, instance))
+    is_zonal = any(zone_of_disk(instance, disk) for disk in disks_of(fleet.ref, instance))
     return instance.zone if is_zonal else None
+
+
+def zone_of_disk(instance: Instance, disk: DiskName) -> str | None:
+    """Return the zone of a disk of a VM; None if the VM shows that it is zone-redundant."""
+    shown = mappings_in(mapping_in(instance.document or {}, "storageProfile"), "dataDisks")
+    is_redundant = any(
+        str(mapping_in(entry, "managedDisk").get("storageAccountType")).endswith("_ZRS")
+        for entry in shown
+        if entry.get("lun") == disk.lun
+    )
+    return None if is_redundant else instance.zone
 
 
 def unusable_zone(zone: str) -> str:

@@ -6,6 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from controller.core.later_steps import later_steps
+from controller.core.model.steps import Create, Delete
 from providers.base import Health
 from providers.simulated import slot_resources
 from providers.slots import ResourceRequest
@@ -89,3 +91,14 @@ def test_unusable_slot_behind_a_protected_vm() -> None:
     web.run(20)
     assert not any(one.disruption_records for one in web.passes)
     assert web.stalls_of_single_passes(2) == ["SlotUnusable"] * 2
+
+
+def test_forecast_moves_redundant_disks() -> None:
+    """A dry run shows the replacement of a VM whose zone-redundant disk leaves a removed zone."""
+    web = SlotFleet(template=with_disks(storageAccountType="Premium_ZRS"))
+    new = with_disks(NEW, storageAccountType="Premium_ZRS")
+    web.edit(template=new, placement={"zones": ["1", "2"]})
+    seen = web.preview()
+    steps = later_steps(web.fleet, seen.observed, seen.memory, seen.plan)
+    assert [type(step) for step in steps] == [Delete, Create] * 3
+    web.until(lambda: web.images[NEW] == 3)
