@@ -86,14 +86,14 @@ CONFIRMATIONS = (
     Confirmation(confirmations.needs_same_name, confirmations.read_same_name),
     # The list may show the former pool of VMs after a renaming, and then others would be created in their place.
     Confirmation(confirmations.needs_removed_pools, confirmations.read_removed_pools),
-    # A slot loses its VM before it gets the next one, which a missing or stray disk would prevent.
-    Confirmation(stateful.needs_slots_to_vacate, stateful.read_slots_to_vacate, repeats=True),
     # The list may show VMs that no longer exist, and then too many others would be deleted (decision 0018).
     Confirmation(confirmations.needs_each_member, confirmations.read_each_member),
-    # Last, because the others change which VMs are deleted. So does each protected VM that is found.
+    # Late, because the reads above change which VMs are deleted. So does each protected VM that is found.
     Confirmation(
         protected_members.needs_protection, protected_members.read_protection, repeats=True
     ),
+    # A slot loses its VM before it gets the next one, which a missing or stray disk would prevent.
+    Confirmation(stateful.needs_slots_to_vacate, stateful.read_slots_to_vacate, repeats=True),
 )
 
 

@@ -93,6 +93,16 @@ def test_unusable_slot_behind_a_protected_vm() -> None:
     assert web.stalls_of_single_passes(2) == ["SlotUnusable"] * 2
 
 
+def test_protected_vm_holds_up_no_other() -> None:
+    """The disks of a VM that stays anyway do not stop a rollout."""
+    web = SlotFleet()
+    add_stray_disk(web, "web-slot2-lun0-copy1")
+    web.region.world.store(replace(web.slots["2"], protected=True))
+    web.edit(template=with_disks(NEW))
+    web.until(lambda: web.images[NEW] == 2)
+    assert vm(2) in web.serving
+
+
 def test_forecast_moves_redundant_disks() -> None:
     """A dry run shows the replacement of a VM whose zone-redundant disk leaves a removed zone."""
     web = SlotFleet(template=with_disks(storageAccountType="Premium_ZRS"))
