@@ -183,15 +183,18 @@ class DisruptionRecord:
             return self
         return replace(self, reason=Reason.ASKED, waits=True, action=self.deferred, deferred=None)
 
-    def for_scale_in(self) -> DisruptionRecord:
+    def for_scale_in(self, instance: Instance) -> DisruptionRecord:
         """Return the record of a scale-in that takes the place of this one. It keeps the drain, and what a person has asked for."""
         is_drained_by_person = self.action is Action.DRAIN and self.reason is Reason.ASKED
         is_unsent = self.reason is Reason.ASKED and self.acted_at is None
+        # A stop holds until the VM is seen to run again, and sending it twice does no harm.
+        may_be_off = self.is_by_person and instance.power_state is PowerState.UNKNOWN
+        is_deferred = (is_unsent or may_be_off) and not is_drained_by_person
         return DisruptionRecord(
             self.key,
             Reason.SCALE_IN,
             stays_drained=is_drained_by_person or self.stays_drained,
-            deferred=self.action if is_unsent and not is_drained_by_person else self.deferred,
+            deferred=self.action if is_deferred else self.deferred,
         ).with_drain_of(self)
 
     def draining(self, now: datetime) -> DisruptionRecord:

@@ -132,7 +132,7 @@ class _Drainer:
             return False
         record = before or DisruptionRecord(key_of(member), None)
         record, state = (
-            record.for_scale_in().draining(drain_start(context, member)),
+            record.for_scale_in(member.instance).draining(drain_start(context, member)),
             drain.BEGINNING,
         )
         if before and before.drained_at and before.reason is Reason.SCALE_IN:

@@ -25,6 +25,7 @@ from providers.simulated.world.scenario import (
     ForeignEdit,
     ForeignInstance,
     TemplateOutcome,
+    ZoneOutage,
 )
 from tests.cli.command_line import Shell
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
@@ -794,8 +795,8 @@ def test_lost_tags_leave_fleet_ready() -> None:
     assert web.one_pass().status.ready == 3
 
 
-def test_withdrawn_scale_in_keeps_a_stop() -> None:
-    """A VM that a person is stopping is not started by a repair after a scale-in has chosen it and was withdrawn."""
+def _fleet_with_a_stop() -> RunningFleet:
+    """Return a fleet with repairs whose first VM a person is stopping."""
     repair = {"graceMinutes": 1, "actions": ["Restart"]}
     web = RunningFleet(drain={"timeoutMinutes": 5}, repair=repair)
     seen = web.preview()
@@ -803,11 +804,34 @@ def test_withdrawn_scale_in_keeps_a_stop() -> None:
     found = power.records_before_request(context, seen.observed.members[0], Action.STOP)
     web.write_tags({**web.tags, tags.LEAVING: disruption_records.format_records(found)})
     web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    return web
+
+
+def test_withdrawn_scale_in_keeps_a_stop() -> None:
+    """A VM that a person is stopping is not started by a repair after a scale-in has chosen it and was withdrawn."""
+    web = _fleet_with_a_stop()
     web.edit(replicas=2)
     web.one_pass()
     web.edit(replicas=3)
     web.run(15)
     assert (web.requests, web.serving) == ([], {vm(2), vm(3)})
+
+
+@pytest.mark.parametrize("outage_minutes", [4, 20])
+def test_stop_outlasts_unknown_power_state(outage_minutes: int) -> None:
+    """A scale-in drains a stopped VM whose zone does not answer, and is withdrawn: the VM stays off."""
+    web = _fleet_with_a_stop()
+    web.run(5)
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(web.vms[vm(1)].zone, now, now + 60 * outage_minutes))
+    web.edit(replicas=2, scaleIn={"remove": [vm(1)]})
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+
+    web.edit(replicas=3, scaleIn={})
+    web.run(40)
+
+    assert web.serving == {vm(2), vm(3)}
+    assert web.disruption_records[vm(1)].is_by_person
 
 
 @pytest.mark.parametrize("name", ["b", "renamed"])
