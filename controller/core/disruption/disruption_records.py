@@ -5,7 +5,7 @@ request that waits for its turn. ``/r`` is an action other than a replacement, `
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
 A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
 ``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in is
-the request that it has taken the place of. Both stand apart, so that older versions skip them.
+the request that it has taken the place of, with ``+`` if that is a stop that was sent. Both stand apart, so that older versions skip them.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -72,7 +72,8 @@ _ENTRY = re.compile(
     r"(?<!\S)(?:(?P<serial>\d{1,8})|(?P<name>[\w.-]{1,64}):)(?P<reason>[A-Za-z])"
     r"(?:/(?P<action>[a-z])(?P<number>\d{0,2}))?"
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
-    r"(?: <(?P<postponed>\d{1,6}))?(?: \?(?P<deferred>[a-z]?))?(?!\S)"
+    r"(?: <(?P<postponed>\d{1,6}))?"
+    rf"(?: \?(?P<deferred>[a-z]?)(?:\+(?P<stopped>{tag_values.TIME}))?)?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -98,6 +99,7 @@ class DisruptionRecord:
         hooks_are_done: The action is a drain alone, and its hooks have ended it.
         was_down: The VM was down before its operation or maintenance, which is therefore not to blame if it stays down.
         deferred: What a person had requested before a scale-in chose the VM. It is done if the VM stays after all.
+        stopped_at: When ``deferred`` was sent, if it has switched the VM off. It then still holds, and is not sent again.
     """
 
     key: str
@@ -115,6 +117,7 @@ class DisruptionRecord:
     hooks_are_done: bool = False
     was_down: bool = False
     deferred: Action | None = None
+    stopped_at: datetime | None = None
 
     @property
     def text(self) -> str:
@@ -135,6 +138,7 @@ class DisruptionRecord:
             f"+{tag_values.format_start(self.acted_at)}" if self.acted_at else "",
             f" <{self.postponed}" if self.postponed and self.drained_at else "",
             f" ?{_LETTERS[self.deferred]}" if self.deferred else "",
+            f"+{tag_values.format_start(self.stopped_at)}" if self.stopped_at else "",
         )
         return "".join(parts)
 
@@ -181,20 +185,30 @@ class DisruptionRecord:
         """The record with the deferred request in the place of the scale-in, if there is one."""
         if self.deferred is None:
             return self
-        return replace(self, reason=Reason.ASKED, waits=True, action=self.deferred, deferred=None)
+        return replace(
+            self,
+            reason=Reason.ASKED,
+            waits=self.stopped_at is None,
+            action=self.deferred,
+            acted_at=self.stopped_at,
+            deferred=None,
+            stopped_at=None,
+        )
 
     def for_scale_in(self, instance: Instance) -> DisruptionRecord:
         """Return the record of a scale-in that takes the place of this one. It keeps the drain, and what a person has asked for."""
         is_drained_by_person = self.action is Action.DRAIN and self.reason is Reason.ASKED
-        is_unsent = self.reason is Reason.ASKED and self.acted_at is None
-        # A stop holds until the VM is seen to run again, and sending it twice does no harm.
-        may_be_off = self.is_by_person and instance.power_state is PowerState.UNKNOWN
+        asked = self.as_requested
+        is_unsent = asked.reason is Reason.ASKED and asked.acted_at is None
+        # A stop holds until the VM is seen to run again.
+        may_be_off = asked.is_by_person and instance.power_state is not PowerState.RUNNING
         is_deferred = (is_unsent or may_be_off) and not is_drained_by_person
         return DisruptionRecord(
             self.key,
             Reason.SCALE_IN,
             stays_drained=is_drained_by_person or self.stays_drained,
-            deferred=self.action if is_deferred else self.deferred,
+            deferred=asked.action if is_deferred else None,
+            stopped_at=asked.acted_at if is_deferred else None,
         ).with_drain_of(self)
 
     def draining(self, now: datetime) -> DisruptionRecord:
@@ -299,6 +313,9 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         restoring=bool(entry["restoring"]),
         acted_at=tag_values.parse_time(entry["acted"]),
         deferred=_ACTIONS.get(entry["deferred"]),
+        stopped_at=tag_values.parse_time(entry["stopped"])
+        if _ACTIONS.get(entry["deferred"]) in _SWITCHING_OFF
+        else None,
     )
 
 

@@ -230,6 +230,10 @@ def _rest(outcomes: Outcomes, work: Work) -> None:
 
 def _end(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None:
     """Restore the traffic of a VM, and only then remove its record."""
+    if record.stopped_at:
+        # As after any stop, the drain is undone when the VM runs again.
+        outcomes.disruption_records[one.member.name] = record.as_requested
+        return
     ended = record.as_requested.undrained() if record.deferred else record.ended()
     if ended is None or ended.reason is not Reason.DRAIN_ENDED:
         outcomes.disruption_records[one.member.name] = ended

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 _OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
 _DEFERRED = len(" ?r")
+_STOPPED_AT = len("+hu2x1")
 _OTHER_TAGS = 16
 """How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
 _OTHER_LISTS = (
@@ -95,7 +96,8 @@ def _deferred_requests(context: PlanningContext) -> Counter[str | None]:
     return Counter(
         key
         for name, record in context.records_in_force.items()
-        if record.deferred and name in context.pools and not is_overdue(context, record)
+        if record.deferred and not record.stopped_at
+        if name in context.pools and not is_overdue(context, record)
         for key in (context.pools[name].name, None)
     )
 
@@ -131,7 +133,9 @@ def used_length(context: PlanningContext) -> int:
     return len(unknown) + sum(
         len(record.text) + 1
         if record.waits
-        else full_length(context, members[name], record.action) + _DEFERRED * bool(record.deferred)
+        else full_length(context, members[name], record.action)
+        + _DEFERRED * bool(record.deferred)
+        + _STOPPED_AT * bool(record.stopped_at)
         for name, record in context.disruption_records.items()
     )
 

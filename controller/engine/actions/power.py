@@ -143,7 +143,7 @@ def _records_now(
 
     A drain keeps a person's stop, so that repair does not start the VM later.
     """
-    record = context.disruption_records.get(member.name)
+    record = instance_checks.find_request(context, member)
     if (
         action is not Action.DRAIN
         or record is None

@@ -832,6 +832,51 @@ def test_stop_outlasts_unknown_power_state(outage_minutes: int) -> None:
 
     assert web.serving == {vm(2), vm(3)}
     assert web.disruption_records[vm(1)].is_by_person
+    assert not web.sent("powerOff")
+
+
+def _scale_in_of_unseen_stop() -> RunningFleet:
+    """Return a fleet whose scale-in drains a stopped VM, which shows no power state for two minutes."""
+    web = _fleet_with_a_stop()
+    web.run(5)
+    now = web.region.clock.elapsed
+    web.region.add(ZoneOutage(web.vms[vm(1)].zone, now, now + 120))
+    web.edit(replicas=2, scaleIn={"remove": [vm(1)]})
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    return web
+
+
+@pytest.mark.parametrize(
+    ("operation", "serving", "stalled"),
+    [(PowerOperation.START, 3, None), (PowerOperation.DEALLOCATE, 2, "InstancesStopped")],
+)
+def test_withdrawn_scale_in_repeats_no_stop(
+    operation: PowerOperation, serving: int, stalled: str | None
+) -> None:
+    """What a person does in the portal with a stopped VM during its scale-in still holds afterwards."""
+    web = _scale_in_of_unseen_stop()
+    web.skip(2)
+    web.by_hand(vm(1), operation)
+    web.skip(1)
+
+    web.edit(replicas=3, scaleIn={})
+    web.run(40)
+
+    assert (len(web.serving), web.stalled, web.sent("powerOff")) == (serving, stalled, [])
+
+
+def test_drain_keeps_a_stop_behind_a_scale_in(tmp_path: Path) -> None:
+    """``drain`` and its withdrawal leave the stop of a VM that a scale-in has chosen."""
+    web, shell = _scale_in_of_unseen_stop(), Shell(tmp_path)
+    web.edit(replicas=3, scaleIn={})
+    shell.write("web.yaml", web.text)
+    shell.write("region.json", encode(web.region))
+    where = (f"web/{vm(1)}", "--specs", "web.yaml", "--state", "region.json")
+
+    assert shell.run("drain", *where).code == 0
+    assert shell.run("drain", "--cancel", *where).code == 0
+
+    assert "already sent" in shell.run("stop", "--cancel", *where).err
 
 
 @pytest.mark.parametrize("name", ["b", "renamed"])

@@ -366,7 +366,6 @@ class Events:
         marked = power.records_before_request(context, member, Action.STOP)
         self._write(ref, tags.LEAVING, disruption_records.format_records(marked))
         world.checker.note_foreign_change(member.name)
-        world.checker.asked.add((member.name, Action.STOP))
         with suppress(ProviderError):
             world.region.operate(ref, member.name, PowerOperation.POWER_OFF)
             world.checker.stopped[member.name] = world.now
