@@ -970,3 +970,17 @@ def test_misplaced_and_unhealthy_successor() -> None:
     web.ask(*web.vms.keys() & {sick})
     web.converge(180)
     assert web.zones == EVEN
+
+
+def test_successor_fills_only_one_place() -> None:
+    """Without quota for a surge, a VM's successor takes the zone of one that went first: its own zone still gets a VM, however late."""
+    web = Web(update=TWO_AT_ONCE)
+    web.scenario(default_quota=6)
+    web.ask(vm(1), vm(2))
+    web.until(lambda: web.sent("delete"))
+    (second,) = {vm(1), vm(2)} - {*web.names("delete")}
+
+    web.fill(str(web.vms[second].zone), minutes=60)
+    web.converge(240)
+
+    assert web.zones == Counter("123")
