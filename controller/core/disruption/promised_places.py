@@ -406,7 +406,7 @@ def _awaited(
     originals = [member for member in waiting if member.name in successors]
     unplaced = _count(context, (successors[member.name] for member in originals))
     counts = _lasting(context) + _count(context, originals) - unplaced
-    return Awaited(_promises(context), counts, origins)
+    return Awaited(_promises(context), counts, origins, _vacancies(context))
 
 
 @once_per_context

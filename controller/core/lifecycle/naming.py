@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from itertools import chain, count, product, repeat
 from typing import TYPE_CHECKING
 
@@ -61,7 +62,7 @@ def creations(
             continue
         # Only the tag of a substitute tells a later scale-in which VMs are surplus.
         substitutes = min(len(marked), _lacking_substitutes(context, pool, active))
-        matches = _matches(context, choices.choices, replaced, marked, substitutes)
+        matches = _matches(context, pool, choices.choices, replaced, marked, substitutes)
         for number, choice in enumerate(choices.choices):
             steps.append(_create(context, pool, choice, next(names), matches.get(number)))
     return steps
@@ -69,6 +70,7 @@ def creations(
 
 def _matches(
     context: PlanningContext,
+    pool: Pool,
     choices: Sequence[PlacementChoice],
     failed: list[Member],
     marked: list[Member],
@@ -96,11 +98,29 @@ def _matches(
             for_good = [vm for vm in at_home if not _stays(context, vm)]
             found[number] = _replaced_by(choices[number], for_good or at_home)
             marked.remove(found[number])
-    others = [number for number in numbers if number not in found]
+    others = {number: placed[number] for number in numbers if number not in found}
+    returning = _in_vacant_places(context, pool, others)
+    for number in returning[: len(failed)]:
+        found[number] = _replaced_by(choices[number], failed)
+    free = (number for number in others if number not in returning)
     lost = len(numbers) - substitutes
-    for position, number in enumerate(others):
+    for position, number in enumerate(free, len(returning)):
         if candidates := (failed or marked) if position < lost else marked:
             found[number] = _replaced_by(choices[number], candidates)
+    return found
+
+
+def _in_vacant_places(context: PlanningContext, pool: Pool, cells: Mapping[int, Cell]) -> list[int]:
+    """Return the positions of the new VMs that take the places of VMs which were deleted first.
+
+    If one also succeeded a VM of another domain, the place of that would be empty without a record, and be filled anywhere.
+    """
+    awaited, found = context.decisions.awaited, list[int]()
+    vacant = Counter(awaited.vacant if awaited else ())
+    for number, cell in cells.items():
+        if vacant[pool.name, cell.domain]:
+            vacant[pool.name, cell.domain] -= 1
+            found.append(number)
     return found
 
 

@@ -26,12 +26,14 @@ if TYPE_CHECKING:
 class Awaited:
     """The successors that a fleet waits for.
 
-    ``origins`` counts the VMs that they replace, which are among the ``counts`` of the fleet.
+    ``origins`` counts the VMs that they replace, which are among the ``counts`` of the fleet. Of these, the ``vacant`` ones were
+    deleted before this plan.
     """
 
     promises: Promises
     counts: Counts
     origins: Counts
+    vacant: Counts
 
     def origins_of(self, pool: str) -> list[str]:
         """Return the domain of each VM of a pool that waits for a successor."""
@@ -55,7 +57,7 @@ class Awaited:
         for target in (*at_home.elements(), *(targets - at_home).elements()):
             origin = left.origin_for(pool, target)
             counts = moved(left.counts, pool, origin, target)
-            left = Awaited(self.promises, counts, moved(left.origins, pool, origin, None))
+            left = replace(left, counts=counts, origins=moved(left.origins, pool, origin, None))
         return left
 
 

@@ -984,3 +984,29 @@ def test_successor_fills_only_one_place() -> None:
     web.converge(240)
 
     assert web.zones == Counter("123")
+
+
+def test_vacated_place_outlasts_more_quota() -> None:
+    """If more quota lets two VMs be created at once and the full zone refuses its one, the other does not take that place."""
+    web = Web(replicas=7, update=quick(maxSurge=2, maxUnavailable=1, steps=[]))
+    web.scenario(default_quota=14)
+    web.fill("1", minutes=60)
+    web.edit(NEW)
+    web.run(25)
+
+    web.scenario(default_quota=100)
+    web.converge(240)
+
+    assert sorted(web.zones.values()) == [2, 2, 3]
+
+
+def test_returning_vm_succeeds_no_other() -> None:
+    """A VM of a full zone is not given up for one that has filled a vacated place, of which no record is left by then."""
+    web = Web(replicas=6, update=quick(maxSurge=2, maxUnavailable=2))
+    web.scenario(default_quota=12)
+    web.fill("3", minutes=40)
+
+    web.ask(*web.vms)
+    web.converge(240)
+
+    assert web.zones == EVEN
