@@ -484,11 +484,8 @@ def _before_deletion(context: PlanningContext, member: Member) -> Counts:
     pool, successor = context.pools[member.name], _successors(context).get(member.name)
     if successor is None:
         return Counter({} if _surplus(context, pool) else {place: counts[place]})
-    target = _place(context, successor)
-    is_elsewhere = target != place
-    # A successor cannot stand for this VM and also for one that was deleted first in its own domain.
-    fills_vacancy = is_elsewhere and counts[target] <= read_vacated(context.observed).had[target]
-    is_certain = successor not in context.by_phase.creating and not fills_vacancy
+    is_elsewhere = _place(context, successor) != place
+    is_certain = successor not in context.by_phase.creating
     return Counter({} if is_certain else {place: counts[place] + is_elsewhere})
 
 

@@ -865,7 +865,7 @@ def test_withdrawn_scale_in_repeats_no_stop(
     assert (len(web.serving), web.stalled, web.sent("powerOff")) == (serving, stalled, [])
 
 
-def test_drain_keeps_a_stop_behind_a_scale_in(tmp_path: Path) -> None:
+def test_drain_keeps_a_deferred_stop(tmp_path: Path) -> None:
     """``drain`` and its withdrawal leave the stop of a VM that a scale-in has chosen."""
     web, shell = _scale_in_of_unseen_stop(), Shell(tmp_path)
     web.edit(replicas=3, scaleIn={})

@@ -973,7 +973,7 @@ def test_misplaced_and_unhealthy_successor() -> None:
 
 
 def test_successor_fills_only_one_place() -> None:
-    """Without quota for a surge, a VM's successor takes the zone of one that went first: its own zone still gets a VM, however late."""
+    """Without quota for a surge, the first new VM fills the zone of the VM that went first; that of the second gets one, however late."""
     web = Web(update=TWO_AT_ONCE)
     web.scenario(default_quota=6)
     web.ask(vm(1), vm(2))
