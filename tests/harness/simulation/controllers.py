@@ -70,7 +70,7 @@ class SimulatedWatcher:
 
 
 class Controllers:
-    """All controller processes of a run."""
+    """All controller processes of a run. An observation that is dated up to ``misdated_until`` may be older: a clock was fast."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -80,6 +80,7 @@ class Controllers:
         self.services: dict[Process, Service] = {}
         self.memories: dict[str, Memory] = {}
         self.reports: tuple[PassReport, ...] = ()
+        self.misdated_until = 0.0
         self._stops: dict[Process, asyncio.Event] = {}
         self._main_tasks: list[asyncio.Task[Any]] = []
         self._faults: list[asyncio.Task[Any]] = []
@@ -130,7 +131,7 @@ class Controllers:
         for machine in self.machines:
             machine.full_until = 0.0
             machine.old_until = min(machine.old_until, self._world.now)
-            machine.clock.skew = timedelta()
+            self._set_skew(machine, timedelta())
 
     async def stop(self) -> None:
         """Stop all daemons gracefully, as SIGTERM does."""
@@ -482,8 +483,15 @@ class Controllers:
             schedule(rng.uniform(60, 600), self._set_clock, machine, 0)
 
     def _set_clock(self, machine: Machine, seconds: float) -> None:
-        machine.clock.skew = timedelta(seconds=seconds)
+        self._set_skew(machine, timedelta(seconds=seconds))
         self._world.rates.clock_set(machine.name)
+
+    def _set_skew(self, machine: Machine, skew: timedelta) -> None:
+        # With a clock that is further off, observations fail.
+        if timedelta() < machine.clock.skew <= clock_skew.TOLERATED:
+            shown = self._world.now + machine.clock.skew.total_seconds()
+            self.misdated_until = max(self.misdated_until, shown)
+        machine.clock.skew = skew
 
     def _choose(self, several: list[T]) -> T | None:
         return self._world.rng.choice(several) if several else None

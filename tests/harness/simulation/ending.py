@@ -191,7 +191,7 @@ class Ending:
         """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
         found = self._world.controllers.last_reports(ref)
         own = [report for report in found if not (report.plan and report.plan.is_managed_elsewhere)]
-        moment = self._world.region.clock.at(since)
+        moment = self._world.region.clock.at(max(since, self._world.controllers.misdated_until))
         is_fresh = all(
             report.status and report.observed and report.observed.observed_at > moment
             for report in own or found
