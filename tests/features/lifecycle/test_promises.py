@@ -900,6 +900,8 @@ def test_quota_of_another_pool() -> None:
         return pools() | {"pools": [first, second]}
 
     web = Web(update=quick(maxSurge=1, maxUnavailable=2, steps=[]), **spec(OLD, 3, 3))
+    # With quicker passes, the VM has its turn before its zone has refused anything, and may go first.
+    web.pass_seconds = 60
     web.fill(web.vms[vm(3)].zone)
     web.scenario(quotas={"standardESv5Family": 6})
     web.edit(**spec(NEW, 3, 4))
