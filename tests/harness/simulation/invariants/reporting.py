@@ -190,7 +190,10 @@ def plan_is_reported(
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
-    needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
+    # Nor does the substitute of a VM that is being restarted need one.
+    substitutes = sum(bool(work.successor) for work in plan.disruptions) if failed else 0
+    becomes_right = 0 < surplus <= failed + substitutes
+    needs_person = report.awaits_approval and not (becomes_right or becomes_small)
     needs_person = needs_person and not _failures_make_room_for_adopted(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
