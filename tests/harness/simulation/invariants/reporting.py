@@ -10,15 +10,15 @@ from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Prevented
+from controller.core.model.reasons import PLANNED_RESTARTS, Prevented
 from controller.core.model.steps import Sweep
-from controller.core.model.tags import ADOPTED, LEAVING
+from controller.core.model.tags import ADOPTED, LEAVING, REPLACES
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from controller.core.model.observed import Observed
+    from controller.core.model.observed import Member, Observed
     from controller.core.model.steps import Plan, Step
     from controller.core.status.conditions import ConditionHistory
     from controller.engine.pass_report import PassReport
@@ -190,17 +190,14 @@ def plan_is_reported(
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
-    # Nor does the substitute of a VM that is being restarted need one.
-    substitutes = sum(bool(work.successor) for work in plan.disruptions) if failed else 0
-    becomes_right = 0 < surplus <= failed + substitutes
-    needs_person = report.awaits_approval and not (becomes_right or becomes_small)
+    needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
     needs_person = needs_person and not _failures_make_room_for_adopted(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
 
 
 def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
-    """Whether the pools with adopted VMs are too large only by failed creations, and the others shrink by little."""
+    """Whether the pools with adopted VMs are too large only by failed creations and substitutes, and others shrink little."""
     if plan.approval is None or "spec.adopt" not in plan.approval.why:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
@@ -213,8 +210,20 @@ def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
     full = {vm.pool or "" for vm in counted if ADOPTED in vm.instance.tags} & surplus.keys()
     if not full or not surplus.keys() <= wanted.keys():
         return False
-    left = surplus - failed
+    working = [vm for vm in counted if classify(vm.instance, now) not in failures]
+    beside_failures = [vm for vm in working if failed[vm.pool or ""]]
+    left = surplus - failed - _substitutes(plan, beside_failures)
     return full.isdisjoint(left) and not _is_large(left.total(), plan.desired)
+
+
+def _substitutes(plan: Plan, vms: list[Member]) -> Counter[str]:
+    """Count by pool the VMs in a planned restart for which another VM of the pool was created."""
+    idle = {Stage.PENDING, Stage.RESTING}
+    begun = (work for work in plan.disruptions if work.stage not in idle)
+    restarted = {work.instance for work in begun if work.reason in PLANNED_RESTARTS}
+    named = {(vm.pool, vm.instance.tags.get(REPLACES)) for vm in vms}
+    helped = (vm for vm in vms if (vm.pool, vm.name) in named)
+    return Counter(vm.pool or "" for vm in helped if vm.name in restarted)
 
 
 def _is_large(removed: int, left: int) -> bool:
