@@ -209,8 +209,12 @@ def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> B
     is_healthy = context.health[member.name] is Answer.YES
     if has_stand_in or not (has_surge and is_healthy and is_bound(context, member, reason)):
         return None
+    # Other VMs that are being created there may be refused too, so they keep no promise.
+    others = (vm for vm in context.by_phase.creating if vm not in (member, successor))
+    unsure = [vm for vm in others if topology.domain_of(vm) == origin]
+    counts = _lasting(context) - _count(context, unsure)
     broken = [
-        _promises(context).broken_by_move(_lasting(context), pool.name, origin, target)
+        _promises(context).broken_by_move(counts, pool.name, origin, target)
         for target in topology.eligible
         if target != origin
     ]

@@ -1012,3 +1012,22 @@ def test_returning_vm_succeeds_no_other() -> None:
     web.converge(240)
 
     assert web.zones == EVEN
+
+
+def test_unfinished_vm_keeps_no_promise() -> None:
+    """The only VM of a pool in a full zone does not go first while the successor of another is being created there."""
+
+    def spec(image: str, replicas: int) -> dict[str, Any]:
+        first = pools(image, a=replicas)["pools"][0] | {"sizes": TWO_SIZES}
+        second = pools(b=3)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+        return pools() | {"pools": [first, second]}
+
+    web = Web(update=quick(maxSurge=1, maxUnavailable=2, steps=[]), **spec(OLD, 3))
+    # A pass has to see the creation before it fails.
+    web.pass_seconds = 20
+    web.fill(web.vms[vm(3)].zone)
+    web.edit(**spec(NEW, 3))
+    web.one_pass()
+    web.edit(**spec(NEW, 5))
+    web.run(20)
+    assert vm(3) in web.serving
