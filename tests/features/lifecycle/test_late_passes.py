@@ -88,14 +88,20 @@ def test_daemon_keeps_repaired_vm(*, is_held: bool) -> None:
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
 
 
-def test_no_rollback_for_a_drained_vm() -> None:
-    """The time for which a reimaged VM has waited for ``Cancel`` does not count against its template."""
+def reimaging_a_new_vm() -> RunningFleet:
+    """Return a fleet in a rollout whose first new VM is drained and being reimaged."""
     web = with_hook(update=quick(bake=300))
     web.missing = 1
     web.edit(NEW)
     web.run(20)
     web.ask(vm(4), action=Action.REIMAGE)
     web.until(lambda: web.sent("reimage"))
+    return web
+
+
+def test_no_rollback_for_a_drained_vm() -> None:
+    """The time for which a reimaged VM has waited for ``Cancel`` does not count against its template."""
+    web = reimaging_a_new_vm()
     suspend_for_a_while(web)
     web.run(30)
     assert web.rollout.state == "Rolling"
@@ -105,12 +111,7 @@ def test_no_rollback_for_a_drained_vm() -> None:
 @pytest.mark.parametrize("passes", range(6))
 def test_pause_causes_no_rollback(passes: int) -> None:
     """A daemon can pause after any pass between the reimage of a new VM and its ``Cancel``."""
-    web = with_hook(update=quick(bake=300))
-    web.missing = 1
-    web.edit(NEW)
-    web.run(20)
-    web.ask(vm(4), action=Action.REIMAGE)
-    web.until(lambda: web.sent("reimage"))
+    web = reimaging_a_new_vm()
     web.run(passes)
     web.skip(15)
     web.run(10)
