@@ -69,7 +69,7 @@ ProviderWrapper: TypeAlias = "Callable[[Fleet, PassReport, Provider], Provider]"
 class Confirmation:
     """A read that costs too many requests for every pass, and is made only if the plan depends on its result.
 
-    With ``repeats``, it is made again as long as the new plan needs it, also after later confirmations.
+    A later confirmation can make an earlier one necessary. Each is made once, or with ``repeats`` as long as the new plan needs it.
     """
 
     is_needed: Callable[[PassContext, FleetObservation, Plan], bool]
@@ -172,17 +172,16 @@ async def _confirm(
     context: PassContext, observation: FleetObservation, planned: Plan
 ) -> tuple[FleetObservation, Plan]:
     """Make the ``CONFIRMATIONS`` that a plan needs, and plan again after each new fact."""
-    pending = list(CONFIRMATIONS)
-    while pending:
-        confirmation = pending.pop(0)
-        while confirmation.is_needed(context, observation, planned):
-            before = observation.observed
-            observation = await confirmation.read(context, observation, planned)
-            if observation.observed is not before:
-                planned = _plan(observation)
-                pending += [one for one in CONFIRMATIONS if one.repeats and one not in pending]
-            if not confirmation.repeats:
-                break
+    left = list(CONFIRMATIONS)
+    while needed := next(
+        (one for one in left if one.is_needed(context, observation, planned)), None
+    ):
+        before = observation.observed
+        observation = await needed.read(context, observation, planned)
+        if observation.observed is not before:
+            planned = _plan(observation)
+        if not needed.repeats:
+            left.remove(needed)
     return observation, planned
 
 

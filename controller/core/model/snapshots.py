@@ -54,9 +54,14 @@ def update_members(
     read = {name.lower() for name in (*names, *(one.name for one in found.instances))}
     templates = {member.fingerprint: member.template for member in observed.members}
     set_up = set_up_vms(observed)
+    # Azure shows the protection only in a read of its own.
+    protected = {member.name for member in observed.members if member.instance.protected}
     fresh = tuple(
         replace(
             one,
+            instance=replace(one.instance, protected=True)
+            if one.name in protected
+            else one.instance,
             listed=one.name.lower() in listed,
             template=templates.get(one.fingerprint),
             set_up=one.set_up or (one.name, one.instance.created_at) in set_up,

@@ -1,0 +1,51 @@
+"""Azure's instance protection, which a pass sees only for the VMs that it is about to take."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from providers.simulated.world.records import DeletedInstance
+from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
+
+pytestmark = pytest.mark.slow
+
+
+def protect(web: RunningFleet, *names: str) -> None:
+    for name in names:
+        web.region.world.store(replace(web.vms[name], protected=True))
+
+
+def _rollout_behind_a_request(**spec: Any) -> RunningFleet:
+    """Return a fleet whose rollout has marked a VM, because the one that a person wants replaced is protected."""
+    update = quick(0) | {"maxSurge": 0, "maxUnavailable": 1, "backendHealth": "Ignore"}
+    web = RunningFleet(update=update, **spec)
+    protect(web, vm(1))
+    web.ask(vm(1))
+    web.edit(NEW)
+    web.until(lambda: vm(2) in web.disruption_records)
+    return web
+
+
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 2}])
+def test_second_choice_counts_no_deleted_vm(drain: dict[str, int] | None) -> None:
+    """The VM that takes the turn of a protected one keeps serving while the list still shows a deleted VM."""
+    web = _rollout_behind_a_request(drain=drain)
+    world, lost = web.region.world, web.vms[vm(3)]
+    world.vms.drop(lost)
+    world.recently_deleted.append(DeletedInstance(lost, web.region.clock.elapsed + 600))
+
+    web.run(2)
+
+    assert web.names("drain", "delete") == []
+
+
+def test_protection_outlasts_the_read_by_name() -> None:
+    """The rollout replaces the other VMs, and the request for the protected one never begins."""
+    web = _rollout_behind_a_request()
+
+    web.until(lambda: web.images[NEW] == 2)
+
+    assert not any(vm(1) in done.disruption_records for done in web.passes)
