@@ -32,6 +32,7 @@ _ARM_SHARE, _LARGE_SHARE = 1 / 100, 1 / 200
 """Such runs take many times as long."""
 _LASTING_SHARE = 0.4
 _UNDISTURBED_SHARE = 0.1
+_PROTECTED_SHARE = 0.05
 _RATE_FACTOR = 3.0
 """Runs with events are short, so faults with a rate per hour come more often in them."""
 _NEEDS_APPROVAL = 16
@@ -257,7 +258,7 @@ def _with_features(rng: random.Random, options: Options) -> Options:
 
 def _with_events_of(traits: Traits, options: Options) -> tuple[tuple[float, Event], ...]:
     """Return the events of a run with those of its features. Each feature begins early, so that other events meet it."""
-    events = list(options.events)
+    events = [*options.events, *_instance_protection(options)]
     for name in traits.names:
         rng, at = random.Random(f"events of {name} {options.seed}"), 0.0
         for event, chances in _EVENTS_OF.get(name, {}).items():
@@ -265,6 +266,16 @@ def _with_events_of(traits: Traits, options: Options) -> tuple[tuple[float, Even
                 at += rng.randrange(int(options.seconds - at) // 2 + 1)
                 events.append((at, event))
     return tuple(sorted(events, key=lambda timed: timed[0]))
+
+
+def _instance_protection(options: Options) -> list[tuple[float, Event]]:
+    """Return for some seeds that a VM is protected in Azure: before a pass has seen the first event, or during its work."""
+    rng = random.Random(f"instance protection {options.seed}")
+    if rng.random() >= _PROTECTED_SHARE:
+        return []
+    return [
+        (rng.choice([0.0, float(rng.randrange(int(options.seconds)))]), Event.INSTANCE_PROTECTION)
+    ]
 
 
 def is_valid(repository: SpecRepository, traits: Traits, size: int) -> bool:

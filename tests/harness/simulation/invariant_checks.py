@@ -182,6 +182,7 @@ class InvariantChecker(GroundTruth):
             deletions.one_zone_at_a_time(self, change)
             deletions.only_own_vms_deleted(self, process, change)
             deletions.locks_respected(self, process, change)
+            deletions.instance_protection_respected(self, process, change)
             deletions.deletion_has_reason(self, process, change)
             deletions.large_deletions_approved(self, change)
             serving.served_vms_stay(self, change)

@@ -29,6 +29,7 @@ class LastingConditions:
 
     ``quotas``, ``full_zones`` and ``locked`` say which are in force. ``dead`` are VMs whose application never works
     again. VMs that are created after ``silent_since`` do not work either, and Azure shows no health for them.
+    ``protected`` says since when VMs have Azure's instance protection.
     """
 
     def __init__(self, world: World) -> None:
@@ -38,11 +39,13 @@ class LastingConditions:
         self.locked: set[str] = set()
         self.dead: set[str] = set()
         self.silent_since = inf
+        self.protected: dict[str, float] = {}
         self.actions: dict[Event, Callable[[ScaleSetRef], object]] = {
             Event.NO_QUOTA: lambda _: self.take_quota("cores"),
             Event.DEAD_VM: self._kill_vm,
             Event.FULL_ZONE: self._fill_zone,
             Event.GROUP_LOCK: self._lock_group,
+            Event.INSTANCE_PROTECTION: self._protect_vm,
             Event.NO_HEALTH_REPORT: self._silence_new_vms,
         }
 
@@ -50,7 +53,9 @@ class LastingConditions:
     def are_in_force(self) -> bool:
         """Whether any condition lasts."""
         is_silent = self.silent_since < inf
-        return bool(self.quotas or self.full_zones or self.locked or self.dead or is_silent)
+        return any(
+            (self.quotas, self.full_zones, self.locked, self.dead, self.protected, is_silent)
+        )
 
     def take_quota(self, name: str = SCARCE_FAMILY) -> None:
         """Set a quota to 0."""
@@ -78,6 +83,12 @@ class LastingConditions:
         self.locked.add(ref.resource_group_id)
         self._world.region.add_lock(LockLevel.CAN_NOT_DELETE, ref.resource_group_id, _LOCK)
         self._world.lock_times[_LOCK] = self._world.now
+
+    def _protect_vm(self, ref: ScaleSetRef) -> bool:
+        if vm := self._world.events.choose_vm(ref):
+            self.protected.setdefault(vm.name, self._world.now)
+            self._world.region.world.store(replace(vm, protected=True))
+        return vm is not None
 
     def _silence_new_vms(self, _ref: ScaleSetRef) -> None:
         self.silent_since = self._world.now
@@ -115,4 +126,7 @@ class LastingConditions:
     def forget(self) -> None:
         """Forget all conditions, so that they end with the next faults that are ended."""
         self.quotas, self.full_zones, self.locked, self.dead = {}, set(), set(), set()
-        self.silent_since = inf
+        self.silent_since, self.protected = inf, {}
+        region = self._world.region.world
+        for vm in [vm for vm in region.vms if vm.protected]:
+            region.store(replace(vm, protected=False))

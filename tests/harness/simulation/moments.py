@@ -82,8 +82,10 @@ class Moment:
 
     @property
     def held(self) -> frozenset[str]:
-        """The members that have a hold. After the faults, only Evenkeel sets one: if all VMs are deallocated at once."""
-        return frozenset(name for name, vm in self.members.items() if tags.HOLD in vm.tags)
+        """The members with a hold or instance protection. After the faults, only Evenkeel sets a hold: if all are deallocated at once."""
+        return frozenset(
+            name for name, vm in self.members.items() if tags.HOLD in vm.tags or vm.protected
+        )
 
     def is_set_aside(self, name: str) -> bool:
         """Whether a VM has a role, and is no member that is only on its way to it."""

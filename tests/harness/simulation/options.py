@@ -208,6 +208,7 @@ class Event(StrEnum):
     DEAD_VM = "VM stays dead"
     FULL_ZONE = "zone stays full"
     GROUP_LOCK = "lock on the group"
+    INSTANCE_PROTECTION = "instance protection"
     NO_HEALTH_REPORT = "health report never comes"
     # Commands.
     STOP = "person stops"

@@ -402,4 +402,4 @@ def _is_deletable(observed: Observed, member: Member) -> bool:
     """Whether nothing could protect a VM: no locks anywhere, no hold, no pending serial number."""
     serials = observed.serials
     settled = serials is None or (serial_of(member.name) or 0) < serials.floor
-    return observed.locks == () and member.hold is None and settled
+    return observed.locks == () and not (member.hold or member.instance.protected) and settled

@@ -201,6 +201,15 @@ def locks_respected(truth: GroundTruth, process: Process, change: Change) -> Non
             )
 
 
+def instance_protection_respected(truth: GroundTruth, process: Process, change: Change) -> None:
+    """I14: no VM is deleted that had Azure's instance protection when the pass began."""
+    began = truth.view(process, change.ref).pass_started_at
+    for name in change.names:
+        record = truth.record(change.ref, name)
+        if record and record.protected and truth.world.lasting.protected.get(name, 0.0) < began:
+            truth.world.report("I14", f"{name} is deleted despite its instance protection")
+
+
 def no_creation_while_absent(truth: GroundTruth, change: Change) -> None:
     """I4: nothing is created for a fleet with ``state: Absent``."""
     intent = change.intent

@@ -219,12 +219,12 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
 def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
     """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more.
 
-    A younger one counts if the spec protects it and has another template now: nothing replaces it, and no new VM is like it.
+    A younger one counts if it is protected and the spec has another template now: nothing replaces it, and no new VM is like it.
     """
     kept = {
         name
         for name, vm in moment.vms.items()
-        if name in fleet.holds and (pool := pool_of(fleet, vm))
+        if (name in fleet.holds or vm.protected) and (pool := pool_of(fleet, vm))
         if fleet.update.is_given and version_of(vm) != version_in(pool)
     }
     return frozenset(

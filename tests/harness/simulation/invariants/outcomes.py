@@ -422,6 +422,9 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
     "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
     "Held": lambda it: it.lacks_vms or _keeps_unwanted_vm(it),
+    "Protected": lambda it: (
+        bool(it.world.lasting.protected) and (it.lacks_vms or _keeps_unwanted_vm(it))
+    ),
     "InstancesDrained": lambda it: bool(it.now.drained or it.left_by_people),
     "NoProgress": lambda it: it.had_failures,
     **dict.fromkeys(("Availability", "Quorum"), lambda it: it.cannot_spare_vm),
@@ -514,7 +517,10 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     """
     is_short = any(len(it.members_of(pool)) < fewest for pool, fewest, _ in it.ranges)
     rollouts = [progress for pool in it.fleet.pools if (progress := it.now.rollout(pool))]
-    happened, left = it.world.events.happened, it.left_by_people | it.protected
+    happened = it.world.events.happened
+    left = (
+        it.left_by_people | it.protected | (it.world.lasting.protected.keys() & it.now.vms.keys())
+    )
     unfinished = (it.outdated - _between_versions(it)) | (it.now.members.keys() - it.now.proven)
     for report in () if is_short else reports:
         assert report.plan is not None

@@ -35,6 +35,7 @@ _CONDITION_OF = {
     Prevented.LOCKED: "Locked",
     Prevented.LOCKS_UNREADABLE: "Locked",
     Prevented.HELD: "Locked",
+    Prevented.PROTECTED: "Locked",
     Prevented.MELTDOWN: "Frozen",
     Prevented.OVERSHOOT: "Frozen",
     Prevented.QUORUM: "Frozen",
