@@ -1,15 +1,18 @@
-"""Reads Azure's instance protection of the VMs that a plan deletes.
+"""Reads Azure's instance protection of the VMs that a plan deletes, or whose part of a cost limit it gives away.
 
-Azure shows the protection only for one VM at a time, so it is read for the candidates alone: as many as one batch has.
+Azure shows the protection only for one VM at a time, so it is read for the candidates alone: of deletions, as many as one batch has.
 Without the permission to read it, deletions continue as if there were none.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
+from controller.core.cost.record import parse_record
+from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.scaling.batches import MAX_DELETE_BATCH, delete_batch
@@ -24,12 +27,11 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Plan
     from controller.engine.observe.observation import FleetObservation
     from controller.engine.pass_context import PassContext
-    from controller.spec.values import Fleet
 
 
 def needs_protection(context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
     """Whether the plan takes a VM whose protection has not been read, and the provider can read it."""
-    unread = _candidates(observation.fleet, planned) - observation.protection_read
+    unread = _candidates(observation, planned) - observation.protection_read
     # Most plans take no VM, and the check of a protocol is slow.
     return bool(unread) and isinstance(context.provider, ProtectionReader)
 
@@ -39,7 +41,7 @@ async def read_protection(
 ) -> FleetObservation:
     """Add to the observation which of these VMs are protected. Raises ``ProviderError``."""
     fleet, observed = observation.fleet, observation.observed
-    unread = _candidates(fleet, planned) - observation.protection_read
+    unread = _candidates(observation, planned) - observation.protection_read
     reader = cast("ProtectionReader", context.provider)
     read = partial(reader.protected_instances, fleet.ref, sorted(unread))
     protected = await read_with_retries(read, context.clock)
@@ -50,7 +52,7 @@ async def read_protection(
     )
 
 
-def _candidates(fleet: Fleet, planned: Plan) -> frozenset[str]:
+def _candidates(observation: FleetObservation, planned: Plan) -> frozenset[str]:
     # VMs are read when they are marked or drained, so that no other VM is created for one that must stay.
     begun = (
         one.instance
@@ -65,9 +67,22 @@ def _candidates(fleet: Fleet, planned: Plan) -> frozenset[str]:
         for one in planned.operations
         if one.reason is Reason.WARM_POOL and one.action is Action.DEALLOCATE
     )
-    return frozenset(
-        (*planned.victims[:MAX_DELETE_BATCH], *delete_batch(fleet, planned), *begun, *parked)
+    deleted = (*planned.victims[:MAX_DELETE_BATCH], *delete_batch(observation.fleet, planned))
+    return frozenset((*deleted, *begun, *parked, *_freeing_money(observation.observed, planned)))
+
+
+def _freeing_money(observed: Observed, planned: Plan) -> list[str]:
+    """Return the VMs of pools that shrink, if the plan gives another pool a part of a cost limit. They go only after it is spent."""
+    recorded = dict(planned.records).get(tags.COST)
+    if not recorded:
+        return []
+    before, after = (
+        Counter(part.pool for part in parse_record(value).elements())
+        for value in (tag_values.read(observed, tags.COST), recorded)
     )
+    before = before or Counter(vm.pool or "" for vm in observed.owned)
+    shrinking = before - after if after - before else ()
+    return [vm.name for vm in observed.owned if (vm.pool or "") in shrinking]
 
 
 def _marked(observed: Observed, protected: Collection[str]) -> Observed:

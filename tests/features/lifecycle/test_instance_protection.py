@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from providers.simulated.world.records import DeletedInstance
-from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
+from tests.features.cost.priced import OTHER, PricedFleet
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -49,3 +50,23 @@ def test_protection_outlasts_the_read_by_name() -> None:
     web.until(lambda: web.images[NEW] == 2)
 
     assert not any(vm(1) in done.disruption_records for done in web.passes)
+
+
+@pytest.mark.parametrize(
+    ("counts", "kept"), [({"a": 0, "b": 3}, 1), ({"a": 1, "b": 2}, 2), ({"b": 3}, 2)]
+)
+def test_protected_vm_frees_no_money(counts: dict[str, int], kept: int) -> None:
+    """An edit that moves VMs to another pool creates none with the part of the cost limit that a protected VM keeps."""
+    before, after = pools(a=2, b=1), pools(**counts)
+    before["pools"][-1]["sizes"] = after["pools"][-1]["sizes"] = [OTHER]
+    web = PricedFleet(3, **before)
+    web.missing = 2
+    protect(web, *[vm(1), vm(2)][:kept])
+    web.edit(**after)
+    if web.one_pass().plan.awaits_approval:
+        web.approve()
+
+    web.run(20)
+
+    assert (len(web.serving), len(web.sent("create"))) == (3, 2 - kept)
+    assert web.stalled
