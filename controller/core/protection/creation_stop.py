@@ -16,6 +16,8 @@ from controller.core.protection import limits, locks, suspension
 from controller.spec.values import Process
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from controller.core.context.planning_context import PlanningContext
     from controller.spec.values import Pool
 
@@ -50,25 +52,37 @@ def is_overshot(context: PlanningContext) -> bool:
 
     They resume when there are fewer by ``overshoot_thaw``.
     """
+    return _excess(context, is_frozen=context.memory.overshoot_frozen) > 0
+
+
+def _excess(context: PlanningContext, *, is_frozen: bool) -> int:
     guards = context.fleet.limits
     bound = max(guards.overshoot, context.fleet.count)
-    bound -= guards.overshoot_thaw if context.memory.overshoot_frozen else 0
-    return _failed_creations(context) > bound
+    bound -= guards.overshoot_thaw if is_frozen else 0
+    return len(_failed_creations(context)) - bound
 
 
 def overshoot_block(context: PlanningContext) -> Blocked:
     """The plan's entry for a creation that is stopped because of failed ones."""
     detail = f"{overshoot_words(context)}; no VM is created until they are deleted"
-    return Blocked(Prevented.OVERSHOOT, detail)
+    return Blocked(Prevented.OVERSHOOT, detail, until=_overshoot_end(context))
+
+
+def _overshoot_end(context: PlanningContext) -> datetime | None:
+    """Return when enough failed creations may be deleted, if what keeps them ends at a known time."""
+    blockers = map(context.blockers.by_name.get, _failed_creations(context))
+    ends = sorted(blocker.until for blocker in blockers if blocker and blocker.until)
+    excess = _excess(context, is_frozen=True)
+    return ends[excess - 1] if 0 < excess <= len(ends) else None
 
 
 def overshoot_words(context: PlanningContext) -> str:
     """``the creation of 6 VMs failed, and they cannot be deleted``."""
-    return f"the creation of {_failed_creations(context)} VMs failed, and they cannot be deleted"
+    return (
+        f"the creation of {len(_failed_creations(context))} VMs failed, and they cannot be deleted"
+    )
 
 
-def _failed_creations(context: PlanningContext) -> int:
-    phases = [
-        classify(member.instance, context.now) for member in context.decisions.undeleted_failures
-    ]
-    return phases.count(Phase.FAILED_CREATE)
+def _failed_creations(context: PlanningContext) -> list[str]:
+    kept = context.decisions.undeleted_failures
+    return [vm.name for vm in kept if classify(vm.instance, context.now) is Phase.FAILED_CREATE]

@@ -55,6 +55,24 @@ def test_failed_creations_await_a_late_request() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
 
 
+def suspend_deletions(web: RunningFleet, minutes: int) -> None:
+    until = web.region.clock.at(web.region.clock.elapsed + 60 * minutes).isoformat()
+    web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
+
+
+@pytest.mark.parametrize(("locked", "stalled"), [(0, None), (1, None), (2, "Overshoot")])
+def test_failed_creations_await_a_suspension(locked: int, stalled: str | None) -> None:
+    """Failed creations stall a fleet during a suspension of deletions only if too many of them stay afterwards."""
+    web = RunningFleet(replicas=1)
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, times=3),))
+    suspend_deletions(web, 20)
+    web.edit(replicas=2)
+    web.until(lambda: "Overshoot" in web.waits)
+    for name in web.plan.undeleted_failures[:locked]:
+        web.lock(name)
+    assert stall_before(web, lambda: len(web.serving) == 2) == stalled
+
+
 def test_busy_vm_goes_instead_of_held() -> None:
     """A hold is not in the way of a scale-in that can take a busy VM when its job has ended."""
     web = WorkerFleet()
