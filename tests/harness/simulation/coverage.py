@@ -39,6 +39,7 @@ _GUARDS = (
     Prevented.DOMAIN_CAP,
     Prevented.COST_LIMIT,
     Prevented.BUSY,
+    Prevented.SUSPENDED,
 )
 """The guard scenarios show the others, which random runs cause rarely or never."""
 _REASONS = (
@@ -77,7 +78,7 @@ EXPECTED = frozenset(
         *(f"{one} as Operation" for one in ("Restart", "Redeploy", "InstallPatches")),
         *(f"{one} as Unhealthy" for one in ("Restart", "Redeploy")),
         *(f"Drain as {one}" for one in ("Asked", "Drifted", "ScaleIn")),
-        *(f"hook {one} Done" for one in ("Drain", "Cancel", "Gate")),
+        *(f"hook {one} Done" for one in ("Drain", "Cancel", "Gate", "Gone")),
         *("PerformMaintenance as Maintenance", "Start as Stopped", "Update as Drifted"),
         *("traffic restored", "calm checked", "promises checked", "single pass"),
         "applied companion",

@@ -111,6 +111,7 @@ _EVENTS_OF = {
     "overrides": {Event.OVERRIDE: (1.0, 0.3), Event.OVERRIDE_CANCELLED: (0.3,)},
     "managed_locks": {Event.PROTECTION: (1.0, 0.3), Event.PROTECTION_REMOVED: (0.3,)},
     "replaces_adopted": {Event.ADOPTION: (1.0, 0.3)},
+    "suspensions": {Event.SUSPENSION: (1.0, 0.3)},
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }

@@ -16,7 +16,7 @@ from controller.core.model.snapshots import read_snapshot
 from controller.core.model.spot_notices import NoticeType
 from controller.core.plan import observe_context
 from controller.core.rollout import advance, control, versions
-from controller.spec.values import Action
+from controller.spec.values import Action, Process
 from providers.base import PowerOperation, Priority
 from providers.errors import ProviderError
 from providers.simulated import old_sets
@@ -91,6 +91,7 @@ class Events:
             Event.ADOPTION: lambda _: world.actors.rare.adopt(),
             Event.PROTECTION: self._protect,
             Event.PROTECTION_REMOVED: self.remove_protections,
+            Event.SUSPENSION: self._suspend,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
             Event.LOST_ZONE: self._lose_zone,
@@ -224,6 +225,13 @@ class Events:
         return vm is not None and world.actors.commit_spec(
             replace(desired, protected=(*desired.protected, (vm.name, until)))
         )
+
+    def _suspend(self, ref: ScaleSetRef) -> bool:
+        world, desired = self._world, self._world.desired[ref.name]
+        process = self._rng.choice([*Process, *[Process.CREATE, Process.DELETE] * 2])
+        until = world.region.clock.at(world.now + self._rng.uniform(120, 1200))
+        suspended = dict(desired.suspended) | {process.value: f"{until:%Y-%m-%dT%H:%M:%SZ}"}
+        return world.actors.commit_spec(replace(desired, suspended=tuple(suspended.items())))
 
     def remove_protections(self, ref: ScaleSetRef) -> bool:
         """Remove all entries of ``protection.instances``."""

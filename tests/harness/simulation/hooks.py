@@ -56,6 +56,8 @@ class SimulatedHooks:
         if call.phase is HookPhase.ADMIT:
             vm = world.checker.record(fleet.ref, call.member)
             return HookResult.DONE if vm and world.checker.works(vm) else HookResult.PENDING
+        if call.phase is HookPhase.GONE and world.checker.record(fleet.ref, call.member):
+            world.report("I40", f"a hook is told that {call.member} is gone, but it exists")
         waited = world.now - self._first_calls.setdefault(f"{fleet.name} {call.id}", world.now)
         kind = self._kind if world.faults_enabled else Hooks.DONE
         if kind is Hooks.SLOW and waited < _SLOW_SECONDS:

@@ -190,6 +190,7 @@ class InvariantChecker(GroundTruth):
         authorization.no_double_claims(self, change)
         authorization.no_older_revision(self, change)
         deletions.no_creation_while_absent(self, change)
+        deletions.suspensions_respected(self, change)
         self._failed_creations.retries_back_off(process, change)
         if change.verb == "create" and change.intent and change.intent.fleet:
             self.last_creation = self.world.now

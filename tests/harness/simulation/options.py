@@ -185,6 +185,7 @@ class Event(StrEnum):
     ADOPTION = "VM adopted"
     PROTECTION = "VM protected"
     PROTECTION_REMOVED = "protection removed"
+    SUSPENSION = "process suspended"
     # Mistakes in edits.
     TYPO = "typing error in a number"
     BLOCK_LOST = "block lost in a merge"

@@ -120,7 +120,7 @@ class DesiredFleet:
 
     ``shares`` distribute the replicas over the pools, and ``versions`` has an entry for each. With ``autoscale``,
     ``replicas`` is what the usual load needs. ``operations`` are ids and actions. ``protected`` are names of VMs, and
-    when the protection ends, if it does.
+    when the protection ends, if it does. ``suspended`` are processes, and when they resume.
     """
 
     name: str
@@ -137,6 +137,7 @@ class DesiredFleet:
     versions: tuple[Version, ...] = (Version(),) * len(_POOLS)
     operations: tuple[tuple[str, str], ...] = ()
     protected: tuple[tuple[str, str], ...] = ()
+    suspended: tuple[tuple[str, str], ...] = ()
     has_renamed_pool: bool = False
     has_metrics: bool = True
 
@@ -190,6 +191,11 @@ class DesiredFleet:
             deletionPolicy="Delete",
             deletionHoldMinutes=HOLD_MINUTES,
             backup=traits.backup and {"vault": VAULT, "policy": "daily"},
+            goneHooks=traits.gone_hooks and ["forget"],
+            suspend=[
+                {"process": process, "owner": "ops", "reason": "an audit", "until": until}
+                for process, until in self.suspended
+            ],
             migrateFrom=traits.migration and self.old_set,
             **({"pools": pools} if traits.pools else pools[0]),
             **self._blocks(),
@@ -215,10 +221,14 @@ class DesiredFleet:
         return {
             "protection": traits.managed_locks and _given(manageLocks=True, instances=protected),
             "scaleIn": scale_in
+            | (traits.victim_order or {})
             | _given(how=traits.keeps_disks and "Deallocate", remove=list(self.remove)),
             "spare": traits.spare_zone and "Zone",
             "update": update
-            | _given(image=traits.follows_image and {"follow": True, "minAgeDays": 0}),
+            | _given(
+                image=traits.follows_image and {"follow": True, "minAgeDays": 0},
+                backendHealth=traits.backend_health,
+            ),
             "drain": drain,
             "repair": repair,
             "rebalance": traits.rebalance,

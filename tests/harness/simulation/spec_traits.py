@@ -33,6 +33,8 @@ class Traits:
         managed_locks: People protect VMs in the spec, which has ``manageLocks``.
         notices: Spot VMs tell the daemons of their eviction.
         follows_image: Templates ask for the latest version of their image, until an edit names one.
+        victim_order: ``order`` and ``age`` of ``scaleIn``.
+        suspensions: People suspend single processes for some minutes.
     """
 
     quorum: str = ""
@@ -71,6 +73,10 @@ class Traits:
     notices: bool = False
     follows_image: bool = False
     backup: bool = False
+    victim_order: Block | None = None
+    gone_hooks: bool = False
+    backend_health: str = ""
+    suspensions: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -172,6 +178,11 @@ def _off_hours(rng: random.Random, _size: int) -> Block:
     }
 
 
+def _victim_order(rng: random.Random, _size: int) -> Block:
+    order = rng.choice(["SpreadFirst", "SpreadFirst", "HealthFirst"])
+    return {"order": order, "age": rng.choice(["Oldest", "Newest"])}
+
+
 def _on(_rng: random.Random, _size: int) -> bool:
     return True
 
@@ -215,6 +226,10 @@ _DRAWN_APART = {
     "notices": Feature(0.08, _on, ("spot",)),
     "follows_image": Feature(0.06, _on, ("update",)),
     "backup": Feature(0.06, _on),
+    "victim_order": Feature(0.06, _victim_order),
+    "gone_hooks": Feature(0.06, _on),
+    "backend_health": Feature(0.06, _one_of("Ignore", "Ignore", "Required"), ("update",)),
+    "suspensions": Feature(0.06, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

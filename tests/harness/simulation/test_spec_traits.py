@@ -24,8 +24,8 @@ def test_random_specs_want_their_numbers() -> None:
 
 
 def test_each_feature_changes_the_spec() -> None:
-    """Each feature shows in the text of a spec, except those of the config file, of commands and of flags."""
-    for name in FEATURES.keys() - {"waves", "overrides", "notices"}:
+    """Each feature shows in the text of a spec, except those of the config file, of commands, of flags and of later edits."""
+    for name in FEATURES.keys() - {"waves", "overrides", "notices", "suspensions"}:
         traits = with_feature(Traits(), name, random.Random(name), 3)
         with_it, without = (
             DesiredFleet("web", "web", 3, traits=found).text

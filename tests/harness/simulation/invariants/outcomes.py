@@ -423,7 +423,8 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
     "Held": lambda it: it.lacks_vms or _keeps_unwanted_vm(it),
     "Protected": lambda it: (
-        bool(it.world.lasting.protected) and (it.lacks_vms or _keeps_unwanted_vm(it))
+        any(vm.protected for vm in it.world.checker.members(it.fleet.ref))
+        and (it.lacks_vms or _keeps_unwanted_vm(it))
     ),
     "InstancesDrained": lambda it: bool(it.now.drained or it.left_by_people),
     "NoProgress": lambda it: it.had_failures,
