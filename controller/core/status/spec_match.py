@@ -253,9 +253,11 @@ def _in_hand(plan: Plan) -> set[str]:
     )
 
     def is_delay(wait: Blocked) -> bool:
-        awaits_first_value = wait.reason is Prevented.IDLE_UNKNOWN and wait.until is not None
+        has_end = (
+            wait.reason in {Prevented.IDLE_UNKNOWN, Prevented.SUSPENDED} and wait.until is not None
+        )
         awaits_voter = wait.reason in {Prevented.QUORUM, Prevented.PROMISE} and is_admitting
-        return wait.reason in SELF_ENDING or awaits_first_value or awaits_voter
+        return wait.reason in SELF_ENDING or has_end or awaits_voter
 
     delayed = {one.instance for one in plan.obstacles if one.instance and is_delay(one)}
     return delayed | {work.instance for work in plan.disruptions if is_in_hand(work)}

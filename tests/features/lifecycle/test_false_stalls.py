@@ -21,6 +21,7 @@ from providers.simulated.world.scenario import (
     CapacityLimit,
     CreationFault,
     CreationOutcome,
+    HealthFault,
     RefusedChange,
 )
 from tests.features.autoscale.test_warm_pool import warm_fleet
@@ -71,6 +72,16 @@ def test_failed_creations_await_a_suspension(locked: int, stalled: str | None) -
     for name in web.plan.undeleted_failures[:locked]:
         web.lock(name)
     assert stall_before(web, lambda: len(web.serving) == 2) == stalled
+
+
+@pytest.mark.parametrize(("replicas", "stalled"), [(2, None), (3, "RepairFailed")])
+def test_broken_surplus_awaits_a_suspension(replicas: int, stalled: str | None) -> None:
+    """A VM that repair has given up needs no person if a scale-in deletes it when a suspension ends."""
+    web = RunningFleet(repair={"graceMinutes": 1, "actions": ["Restart"]})
+    web.scenario(unhealthy=(HealthFault(vm(1)),))
+    suspend_deletions(web, 60)
+    web.edit(replicas=replicas)
+    assert stall_before(web, lambda: vm(1) not in web.vms) == stalled
 
 
 def test_busy_vm_goes_instead_of_held() -> None:
