@@ -17,6 +17,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.phrases import some
 from controller.core.model.reasons import OUTAGES, REFUSED, REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.tags import VACATED
 from controller.core.model.unavailable_offerings import place_of
 from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout.advance import advance
@@ -187,7 +188,9 @@ def _blocked_within(plan: Plan) -> Iterator[Blocked]:
 
 def _is_in_progress(plan: Plan) -> bool:
     # The next plan continues from what this one records.
-    is_recorded = plan.rollout is not None or plan.leaving is not None
+    is_recorded = (
+        plan.rollout is not None or plan.leaving is not None or VACATED in dict(plan.records)
+    )
     is_unsettled = plan.undecided or plan.unsettled or is_recorded
     in_flight = any(work.is_in_flight for work in plan.disruptions)
     # A VM on its way into or out of a warm pool changes the members, too.

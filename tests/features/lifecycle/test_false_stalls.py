@@ -113,6 +113,17 @@ def test_quota_during_patches() -> None:
     assert stall_before(web, lambda: len(web.sent("installPatches")) == 2) is None
 
 
+def test_restart_awaits_a_vacated_place() -> None:
+    """A restart that gets its substitute once the place of a deleted VM is filled is in no deadlock, also in late passes."""
+    web = RunningFleet(update=quick(0) | {"maxSurge": 0, "maxUnavailable": 1})
+    web.missing = 1
+    web.ask(vm(1))
+    web.until(lambda: web.sent("delete"))
+    web.edit(update=None, operations=[{"id": "boot", "do": "Restart", "members": "all"}])
+    web.pass_seconds = 1200
+    assert stall_before(web, lambda: web.sent("restart")) is None
+
+
 def test_warm_vm_is_started_as_substitute() -> None:
     """A VM that waits for a substitute from the warm pool stalls nothing."""
     web = warm_fleet(update={"maxSurge": 1}, scaleIn={"how": "Deallocate"})
