@@ -152,10 +152,11 @@ class Ending:
     def _obstacle(self, it: Situation, *, earlier: bool) -> str | None:
         """Return None while a fleet has work to do. ``earlier``: a fleet before it has stopped, or sleeps until a known time."""
         world, ref = self._world, it.fleet.ref
-        # A plan that was made while the windows were closed may not show all work.
+        # A plan that was made while the windows were closed, or a process was suspended, may not show all work.
         opens = 60.0 * world.options.closed[1] if world.options.closed else 0.0
         since = max(self.changed_at[ref.name] - _CHECK_SECONDS, self.began, opens)
-        since = max(since, counts.last_change(world))
+        resumes = ((one.until - world.start).total_seconds() for one in it.fleet.suspensions)
+        since = max(since, counts.last_change(world), *resumes)
         reports = self._reports(ref, max(since, world.last_late_arrival))
         if not reports or any(outcomes.inexcusable(it)):
             return None
