@@ -188,9 +188,7 @@ def _blocked_within(plan: Plan) -> Iterator[Blocked]:
 
 def _is_in_progress(plan: Plan) -> bool:
     # The next plan continues from what this one records.
-    is_recorded = (
-        plan.rollout is not None or plan.leaving is not None or VACATED in dict(plan.records)
-    )
+    is_recorded = plan.rollout is not None or plan.leaving is not None or _frees_substitute(plan)
     is_unsettled = plan.undecided or plan.unsettled or is_recorded
     in_flight = any(work.is_in_flight for work in plan.disruptions)
     # A VM on its way into or out of a warm pool changes the members, too.
@@ -198,6 +196,14 @@ def _is_in_progress(plan: Plan) -> bool:
     waits = (*plan.obstacles, *(work.waits for work in plan.disruptions if work.is_outstanding))
     is_delayed = any(map(_ends_soon, filter(None, waits)))
     return bool(is_moving(plan) or in_flight or is_warming or is_delayed or is_unsettled)
+
+
+def _frees_substitute(plan: Plan) -> bool:
+    """Whether a restart or the like may get its additional VM next. It gets none while a vacated place is recorded."""
+    return VACATED in dict(plan.records) and any(
+        work.stage is Stage.MARKED and work.action is not Action.REPLACE
+        for work in plan.disruptions
+    )
 
 
 def _ends_soon(wait: Blocked) -> bool:

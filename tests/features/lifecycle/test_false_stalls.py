@@ -13,7 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.spot_notices import NoticeType
 from controller.core.status.stalled import stalled_condition
 from controller.spec.values import Action
-from providers.base import PowerOperation
+from providers.base import LockLevel, PowerOperation
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -122,6 +122,18 @@ def test_restart_awaits_a_vacated_place() -> None:
     web.edit(update=None, operations=[{"id": "boot", "do": "Restart", "members": "all"}])
     web.pass_seconds = 1200
     assert stall_before(web, lambda: web.sent("restart")) is None
+
+
+def test_unwritable_vacated_place_hides_no_stall() -> None:
+    """A record that a lock keeps from ending is no progress."""
+    web = RunningFleet(update=quick(0) | {"maxSurge": 0, "maxUnavailable": 1})
+    web.missing = 1
+    web.ask(vm(1))
+    web.until(lambda: web.sent("install"))
+    web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
+    web.edit(replicas=2)
+    assert web.stalls_of_single_passes(2) == ["Locked", "Locked"]
+    assert tags.VACATED in dict(web.plan.records)
 
 
 def test_warm_vm_is_started_as_substitute() -> None:
