@@ -138,13 +138,20 @@ def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:
         is_replaced = blocked.instance in replaced_later(plan)
         return is_replaced or (continues and blocked.instance is not None)
     if plan.observed >= plan.desired:
-        return continues or awaits_job(plan)
+        return continues or awaits_job(plan) or _deletes_later(plan)
     # Missing VMs are reported at once, unless a VM is about to go.
     is_draining = any(
         work.is_in_flight and work.action is Action.REPLACE for work in plan.disruptions
     )
     is_recorded = plan.leaving is not None
     return bool(plan.deleting or is_draining or is_recorded or plan.creating or plan.unsettled)
+
+
+def _deletes_later(plan: Plan) -> bool:
+    """Whether a scale-in continues when a suspension ends."""
+    return any(
+        blocked.reason is Prevented.SUSPENDED and blocked.instance for blocked in plan.obstacles
+    )
 
 
 def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:

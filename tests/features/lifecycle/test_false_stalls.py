@@ -25,6 +25,7 @@ from providers.simulated.world.scenario import (
     RefusedChange,
 )
 from tests.features.autoscale.test_warm_pool import warm_fleet
+from tests.features.cost.priced import OTHER, PricedFleet
 from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
@@ -82,6 +83,21 @@ def test_broken_surplus_awaits_a_suspension(replicas: int, stalled: str | None) 
     suspend_deletions(web, 60)
     web.edit(replicas=replicas)
     assert stall_before(web, lambda: vm(1) not in web.vms) == stalled
+
+
+@pytest.mark.parametrize(
+    ("cost", "cores", "stalled"), [(3, 8, None), (4, 6, None), (4, 4, "Quota")]
+)
+def test_room_awaits_a_suspension(cost: int, cores: int, stalled: str | None) -> None:
+    """A pool that needs the money or quota of another pool's surplus VM is stalled only if that does not suffice."""
+    before, after = pools(a=2, b=1), pools(a=1, b=2)
+    before["pools"][-1]["sizes"] = after["pools"][-1]["sizes"] = [OTHER]
+    web = PricedFleet(cost, **before)
+    web.missing = 1
+    web.scenario(quotas={"cores": cores})
+    suspend_deletions(web, 30)
+    web.edit(**after)
+    assert stall_before(web, lambda: web.last.converged) == stalled
 
 
 def test_busy_vm_goes_instead_of_held() -> None:
