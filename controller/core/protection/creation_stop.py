@@ -56,6 +56,7 @@ def is_overshot(context: PlanningContext) -> bool:
 
 
 def _excess(context: PlanningContext, *, is_frozen: bool) -> int:
+    """Count the failed creations beyond the limit, which is lower once creations have stopped (``is_frozen``)."""
     guards = context.fleet.limits
     bound = max(guards.overshoot, context.fleet.count)
     bound -= guards.overshoot_thaw if is_frozen else 0
