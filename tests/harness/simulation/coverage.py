@@ -86,6 +86,7 @@ EXPECTED = frozenset(
         "approval awaited",
         "overshoot frozen",
         *("fault domain full", "count raised", "count limited", "lock kept"),
+        *("slot moved", "slot emptied"),
         "one-shot",
         "specs reverted",
         "torn trail",

@@ -112,7 +112,8 @@ class DisruptionChecker(InvariantChecker):
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
-        slot_parts: The disks and the NIC of the first VM of each slot.
+        slot_parts: The disks and the NIC of the last VM that was requested for each slot.
+        last_disks: The disk of the last VM that each slot has had.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
         moved_between_pools: How many VMs each fleet has got while an edit was taking others from a pool.
     """
@@ -139,6 +140,7 @@ class DisruptionChecker(InvariantChecker):
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
         self.drains_begun: dict[str, float] = {}
+        self.last_disks: dict[tuple[str, str], str] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}
         self.moved_between_pools: Counter[str] = Counter()
@@ -585,6 +587,8 @@ class DisruptionChecker(InvariantChecker):
         super()._applied(process, change, before)
         if change.verb == "create" and all(vm.name != change.names[0] for vm in before):
             self._forget_earlier_vm(change.names[0])
+            if self.record(change.ref, change.names[0]):
+                self.world.report_all("I41", features.new_vm_finds_data(self, change))
         if change.ref.name in self.wiped and tags.SERIALS not in self.tags_of(change.ref):
             self.deleted_by.clear()
         for name, action in _disrupted_by(change).items():

@@ -112,6 +112,9 @@ _EVENTS_OF = {
     "managed_locks": {Event.PROTECTION: (1.0, 0.3), Event.PROTECTION_REMOVED: (0.3,)},
     "replaces_adopted": {Event.ADOPTION: (1.0, 0.3)},
     "suspensions": {Event.SUSPENSION: (1.0, 0.3)},
+    "pauses": {Event.FLEET_PAUSED: (1.0,), Event.FLEET_RESUMED: (0.4,)},
+    "lifted_guards": {Event.GUARD_LIFTED: (1.0, 0.3)},
+    "lost_zones": {Event.ZONE_GIVEN_UP: (1.0, 0.3, 0.1)},
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }

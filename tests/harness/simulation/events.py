@@ -92,6 +92,10 @@ class Events:
             Event.PROTECTION: self._protect,
             Event.PROTECTION_REMOVED: self.remove_protections,
             Event.SUSPENSION: self._suspend,
+            Event.FLEET_PAUSED: partial(self.set_paused, is_paused=True),
+            Event.FLEET_RESUMED: partial(self.set_paused, is_paused=False),
+            Event.GUARD_LIFTED: self._lift_guard,
+            Event.ZONE_GIVEN_UP: self._toggle_lost_zone,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
             Event.LOST_ZONE: self._lose_zone,
@@ -229,9 +233,37 @@ class Events:
     def _suspend(self, ref: ScaleSetRef) -> bool:
         world, desired = self._world, self._world.desired[ref.name]
         process = self._rng.choice([*Process, *[Process.CREATE, Process.DELETE] * 2])
-        until = world.region.clock.at(world.now + self._rng.uniform(120, 1200))
-        suspended = dict(desired.suspended) | {process.value: f"{until:%Y-%m-%dT%H:%M:%SZ}"}
+        suspended = dict(desired.suspended) | {process.value: self._in_some_minutes()}
         return world.actors.commit_spec(replace(desired, suspended=tuple(suspended.items())))
+
+    def _lift_guard(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        guard = self._rng.choice(["maxDelete", "meltdown", "meltdown", "overshoot"])
+        lifted = dict(desired.lifted) | {guard: self._in_some_minutes()}
+        return self._world.actors.commit_spec(replace(desired, lifted=tuple(lifted.items())))
+
+    def _in_some_minutes(self) -> str:
+        until = self._world.region.clock.at(self._world.now + self._rng.uniform(120, 1200))
+        return f"{until:%Y-%m-%dT%H:%M:%SZ}"
+
+    def set_paused(self, ref: ScaleSetRef, *, is_paused: bool) -> bool:
+        """Pause or resume a fleet in its spec."""
+        desired = self._world.desired[ref.name]
+        return desired.is_paused != is_paused and self._world.actors.commit_spec(
+            replace(desired, is_paused=is_paused)
+        )
+
+    def _toggle_lost_zone(self, ref: ScaleSetRef) -> bool:
+        """Give up a zone, which may still work, or take that back."""
+        world, vm = self._world, self.choose_vm(ref)
+        desired = world.desired[ref.name]
+        if desired.lost_zone:
+            return world.actors.commit_spec(replace(desired, lost_zone=""))
+        if vm is None or vm.zone is None:
+            return False
+        if self._rng.random() < 0.5:
+            self._let_zone_fail(vm.zone)
+        return world.actors.commit_spec(replace(desired, lost_zone=vm.zone))
 
     def remove_protections(self, ref: ScaleSetRef) -> bool:
         """Remove all entries of ``protection.instances``."""
@@ -251,11 +283,12 @@ class Events:
     def _lose_zone(self, ref: ScaleSetRef) -> bool:
         if self._world.options.traits.fault_domains:
             return self._make_zone_unhealthy(ref)
-        now = self._world.now
-        self._world.region.add(
-            ZoneOutage(self._rng.choice("123"), now, now + self._rng.uniform(200, 900))
-        )
+        self._let_zone_fail(self._rng.choice("123"))
         return True
+
+    def _let_zone_fail(self, zone: str) -> None:
+        now = self._world.now
+        self._world.region.add(ZoneOutage(zone, now, now + self._rng.uniform(200, 900)))
 
     def _change_load(self, ref: ScaleSetRef) -> None:
         self._world.workload.extra[ref.name] = self._rng.choice([-2, -1, 1, 2, HEADROOM + 1])

@@ -156,6 +156,11 @@ def slot_number(vm: InstanceRecord) -> int:
     return int(vm.tags.get(tags.SLOT, "0").rpartition("/")[2] or 0)
 
 
+def is_in_lost_zone(fleet: Fleet, vm: InstanceRecord) -> bool:
+    """Whether a spec asks for the replacement of a VM by giving up its zone."""
+    return fleet.identity is not None and vm.zone in fleet.identity.lost_zones
+
+
 def is_being_updated(vm: InstanceRecord) -> bool:
     """Whether a VM is in the middle of a change in place."""
     return ">" in vm.tags.get(tags.TEMPLATE, "")

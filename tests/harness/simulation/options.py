@@ -186,6 +186,10 @@ class Event(StrEnum):
     PROTECTION = "VM protected"
     PROTECTION_REMOVED = "protection removed"
     SUSPENSION = "process suspended"
+    FLEET_PAUSED = "fleet paused"
+    FLEET_RESUMED = "fleet resumed"
+    GUARD_LIFTED = "guard lifted"
+    ZONE_GIVEN_UP = "zone given up or taken back"
     # Mistakes in edits.
     TYPO = "typing error in a number"
     BLOCK_LOST = "block lost in a merge"

@@ -55,7 +55,7 @@ _NEED_NEW_TEMPLATE = frozenset(
 )
 _NAME_SILENT_VMS = frozenset({"AvailabilityUnknown", "Availability", "NotServing"})
 """Obstacles whose messages name the VMs without a health report."""
-_LIMITS = ("cost", "zone_cap", "block", "migration", "off_hours")
+_LIMITS = ("cost", "zone_cap", "zone_share", "block", "migration", "off_hours")
 _ENOUGH_FOR_A_POOL = 3
 
 
@@ -237,10 +237,11 @@ class People:
             self._world.actors.commit_spec(replace(desired, shares=shares, traits=traits))
 
     def _allow_zones_of_slots(self, ref: ScaleSetRef) -> None:
-        """Exclude no zone any longer, if the fleet reports that a slot can get no VM."""
+        """Exclude or give up no zone any longer, if the fleet reports that a slot can get no VM."""
         world, desired = self._world, self._world.desired[ref.name]
-        if self._waiting(ref, Prevented.SLOT) and desired.traits.excluded:
-            world.actors.commit_spec(replace(desired, traits=desired.traits.without(["excluded"])))
+        if self._waiting(ref, Prevented.SLOT) and (desired.traits.excluded or desired.lost_zone):
+            traits = desired.traits.without(["excluded"])
+            world.actors.commit_spec(replace(desired, traits=traits, lost_zone=""))
 
     def _waiting(self, ref: ScaleSetRef, *reasons: Prevented) -> set[str | None]:
         """Return the VMs of which the last passes report that they wait for one of these reasons; None stands for a missing one."""

@@ -55,9 +55,10 @@ def violations(
     found = [
         ("I14", words) for words in no_creation_under_read_only_lock(observed, plan, scale_set)
     ]
-    found += [
-        ("I9", words) for words in inferred_deletions_are_limited(observed, plan, traits.max_delete)
-    ]
+    lifted = fleet.limits.overrides if fleet else ()
+    if not any(one.guard == "maxDelete" and one.until > observed.observed_at for one in lifted):
+        excess = inferred_deletions_are_limited(observed, plan, traits.max_delete)
+        found += [("I9", words) for words in excess]
     if traits.quorum:
         found += [("I10", words) for words in quorum_is_kept(observed, plan, traits)]
     found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]

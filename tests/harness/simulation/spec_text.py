@@ -120,7 +120,7 @@ class DesiredFleet:
 
     ``shares`` distribute the replicas over the pools, and ``versions`` has an entry for each. With ``autoscale``,
     ``replicas`` is what the usual load needs. ``operations`` are ids and actions. ``protected`` are names of VMs, and
-    when the protection ends, if it does. ``suspended`` are processes, and when they resume.
+    when the protection ends, if it does. ``suspended`` are processes and ``lifted`` are guards, each with its end.
     """
 
     name: str
@@ -138,6 +138,9 @@ class DesiredFleet:
     operations: tuple[tuple[str, str], ...] = ()
     protected: tuple[tuple[str, str], ...] = ()
     suspended: tuple[tuple[str, str], ...] = ()
+    lifted: tuple[tuple[str, str], ...] = ()
+    is_paused: bool = False
+    lost_zone: str = ""
     has_renamed_pool: bool = False
     has_metrics: bool = True
 
@@ -183,8 +186,13 @@ class DesiredFleet:
             placement=self._placement(),
             quorum=traits.quorum
             and _given(zoneLossSafe=traits.quorum, admit=traits.admit and "votes"),
-            identity={"keep": ["dataDisks", "address", "hostName"]} if traits.slots else None,
-            limits=_given(maxDelete=traits.max_delete, maxHourlyCost=cost),
+            identity=traits.slots and self._identity(),
+            limits=_given(
+                maxDelete=traits.max_delete,
+                maxHourlyCost=cost,
+                overrides=_temporary("guard", self.lifted),
+                **traits.guards or {},
+            ),
             adopt=list(self.adopt),
             adoptionPolicy=traits.replaces_adopted and "Replace",
             deletion="Batch" if self.deletion is DeletionMode.BATCH else "Single",
@@ -192,13 +200,24 @@ class DesiredFleet:
             deletionHoldMinutes=HOLD_MINUTES,
             backup=traits.backup and {"vault": VAULT, "policy": "daily"},
             goneHooks=traits.gone_hooks and ["forget"],
-            suspend=[
-                {"process": process, "owner": "ops", "reason": "an audit", "until": until}
-                for process, until in self.suspended
-            ],
+            suspend=self.is_paused or _temporary("process", self.suspended),
             migrateFrom=traits.migration and self.old_set,
             **({"pools": pools} if traits.pools else pools[0]),
             **self._blocks(),
+        )
+
+    def _identity(self) -> Block:
+        how = self.traits.lost_zones
+        slots = [
+            f"{pool}/{number}".lstrip("/")
+            for pool, count in self.numbers.items()
+            for number in range(1, count + 1)
+        ]
+        return _given(
+            keep=["dataDisks", "address", "hostName"],
+            otherZone=how in {"Snapshot", "Never"} and how,
+            startEmpty=how == "Empty" and slots,
+            lostZones=self.lost_zone and [self.lost_zone],
         )
 
     def _blocks(self) -> Block:
@@ -249,6 +268,8 @@ class DesiredFleet:
             maxSkew=traits.max_skew > 1 and traits.max_skew,
             whenUnsatisfiable=traits.block and "Block",
             maxPerZone=traits.zone_cap is not None and max(1, need + traits.zone_cap + slack),
+            maxPercentPerZone=traits.zone_share,
+            minDomains=traits.min_domains,
             weights=traits.heavy and {traits.domain(traits.heavy): 2},
             exclude=traits.excluded and [traits.domain(traits.excluded)],
         )
@@ -287,7 +308,8 @@ class DesiredFleet:
     def _template(self, kind: _PoolKind, version: Version) -> Block:
         traits = self.traits
         network = {"subnet": SUBNET, "outbound": "natGateway"}
-        disk = {"lun": 0, "sizeGiB": 32, "storageAccountType": "Premium_LRS"}
+        storage = "Premium_ZRS" if traits.lost_zones == "Redundant" else "Premium_LRS"
+        disk = {"lun": 0, "sizeGiB": 32, "storageAccountType": storage}
         found = kind.template | _given(
             dataDisks=traits.slots and [disk],
             extensions=traits.extension and kind.template is _LINUX and [_EXTENSION],
@@ -300,6 +322,10 @@ class DesiredFleet:
             "health": {"protocol": "tcp", "port": 80},
             "userData": {"inline": version.user_data},
         }
+
+
+def _temporary(key: str, ends: tuple[tuple[str, str], ...]) -> list[Block]:
+    return [{key: name, "owner": "ops", "reason": "an audit", "until": end} for name, end in ends]
 
 
 def _period(minutes: Block, start: str) -> Block:

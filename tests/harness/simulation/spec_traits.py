@@ -35,6 +35,11 @@ class Traits:
         follows_image: Templates ask for the latest version of their image, until an edit names one.
         victim_order: ``order`` and ``age`` of ``scaleIn``.
         suspensions: People suspend single processes for some minutes.
+        pauses: People pause a whole fleet.
+        lost_zones: People give up a zone, and this is how its slots get their disks elsewhere.
+        zone_share: The value of ``maxPercentPerZone``.
+        guards: ``overshoot`` and ``unhealthyPercent`` of ``limits``.
+        lifted_guards: People turn guards off with ``limits.overrides``.
     """
 
     quorum: str = ""
@@ -77,6 +82,12 @@ class Traits:
     gone_hooks: bool = False
     backend_health: str = ""
     suspensions: bool = False
+    pauses: bool = False
+    lost_zones: str = ""
+    zone_share: int | None = None
+    min_domains: int | None = None
+    guards: Block | None = None
+    lifted_guards: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -93,9 +104,14 @@ class Traits:
         return [f"{name} = {getattr(self, name)}" for name in self.names]
 
     @property
+    def is_capped(self) -> bool:
+        """Whether the VMs of a zone are limited."""
+        return self.zone_cap is not None or self.zone_share is not None
+
+    @property
     def is_plainly_spread(self) -> bool:
         """Whether all zones have the same weight and no limit."""
-        return not self.heavy and not self.excluded and self.zone_cap is None
+        return not (self.heavy or self.excluded or self.is_capped)
 
     def domain(self, zone: str) -> str:
         """Return a zone, or the fault domain that takes its part."""
@@ -183,6 +199,10 @@ def _victim_order(rng: random.Random, _size: int) -> Block:
     return {"order": order, "age": rng.choice(["Oldest", "Newest"])}
 
 
+def _guards(rng: random.Random, _size: int) -> Block:
+    return {"overshoot": rng.choice([1, 5]), "unhealthyPercent": rng.choice([0, 50, 100])}
+
+
 def _on(_rng: random.Random, _size: int) -> bool:
     return True
 
@@ -230,6 +250,14 @@ _DRAWN_APART = {
     "gone_hooks": Feature(0.06, _on),
     "backend_health": Feature(0.06, _one_of("Ignore", "Ignore", "Required"), ("update",)),
     "suspensions": Feature(0.06, _on),
+    "pauses": Feature(0.06, _on),
+    "lost_zones": Feature(
+        0.06, _one_of("Snapshot", "Snapshot", "Empty", "Redundant", "Never"), ("slots",)
+    ),
+    "zone_share": Feature(0.06, _one_of(34, 40, 50)),
+    "min_domains": Feature(0.06, _one_of(2, 3)),
+    "guards": Feature(0.06, _guards),
+    "lifted_guards": Feature(0.06, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

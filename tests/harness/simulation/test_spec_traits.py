@@ -25,7 +25,8 @@ def test_random_specs_want_their_numbers() -> None:
 
 def test_each_feature_changes_the_spec() -> None:
     """Each feature shows in the text of a spec, except those of the config file, of commands, of flags and of later edits."""
-    for name in FEATURES.keys() - {"waves", "overrides", "notices", "suspensions"}:
+    elsewhere = {"waves", "overrides", "notices", "suspensions", "pauses", "lifted_guards"}
+    for name in FEATURES.keys() - elsewhere:
         traits = with_feature(Traits(), name, random.Random(name), 3)
         with_it, without = (
             DesiredFleet("web", "web", 3, traits=found).text

@@ -211,13 +211,15 @@ def instance_protection_respected(truth: GroundTruth, process: Process, change: 
 
 
 def suspensions_respected(truth: GroundTruth, change: Change) -> None:
-    """I4: no VM is created or deleted, and no resource cleaned up, while the spec suspends that."""
+    """I4: no VM is created or deleted, and no resource cleaned up, while the spec suspends that. A pause stops all changes."""
     fleet = change.intent and change.intent.fleet
     verb = "delete" if change.deletes else change.verb
     # Clocks may be wrong by a minute.
     soon = truth.world.region.clock.at(truth.world.now + 60)
     if fleet and any(one.process == verb and one.until > soon for one in fleet.suspensions):
         truth.world.report("I4", f"{verb} is suspended, and is sent for {change.names}")
+    if fleet and fleet.suspended:
+        truth.world.report("I4", f"the fleet is paused, and {verb} is sent for {change.names}")
 
 
 def no_creation_while_absent(truth: GroundTruth, change: Change) -> None:

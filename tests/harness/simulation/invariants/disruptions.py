@@ -23,6 +23,7 @@ from tests.harness.simulation.moments import (
     domain_of,
     image_in,
     is_being_updated,
+    is_in_lost_zone,
     limits_of,
     pool_of,
     version_in,
@@ -273,7 +274,7 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
 def _early(truth: DisruptionChecker, one: Disruption) -> int:
     """Return how many VMs may be deleted before they are replaced, because quota or a cap leaves no room for more."""
     fleet = one.fleet
-    lacks_room = truth.had_quota or truth.world.options.traits.zone_cap is not None
+    lacks_room = truth.had_quota or truth.world.options.traits.is_capped
     is_allowed = fleet.update.max_unavailable is None and fleet.quorum is None
     return max(1, fleet.replicas // 20) if lacks_room and is_allowed else 0
 
@@ -320,7 +321,8 @@ def _is_true(truth: DisruptionChecker, one: Disruption) -> bool:
     vm, fleet = one.vm, one.fleet
     match one.reason:
         case "Asked":
-            return (vm.name, one.action) in truth.asked
+            is_given_up = one.action is Action.REPLACE and is_in_lost_zone(fleet, vm)
+            return is_given_up or (vm.name, one.action) in truth.asked
         case "Unhealthy" | "Failed":
             return vm.name in truth.seen_unhealthy
         case "Expired":

@@ -16,6 +16,7 @@ from controller.spec.values import Action
 from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
 from providers.migration import OldVmAction, OldVmChange
+from providers.simulated import slot_resources
 from providers.simulated.world import attachments
 from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
@@ -39,7 +40,7 @@ from tests.harness.simulation.old_set import old_ref
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from controller.spec.values import Fleet, Pool
+    from controller.spec.values import Fleet, Identity, Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
     from tests.harness.simulation.invariants.disruptions import Disruption
@@ -99,15 +100,40 @@ def highest_slots_are_emptied(_truth: DisruptionChecker, one: Disruption) -> Ite
 def slots_keep_their_data(
     truth: DisruptionChecker, change: Change, _fleet: Fleet, _moments: Sequence[Moment]
 ) -> Iterator[str]:
-    """I41: each VM of a slot gets the disks and the NIC that the first one had, and these are never deleted."""
+    """I41: each VM of a slot gets the NIC that the first one had, and its disks unless a zone was lost; these are never deleted."""
     if change.verb == "sweep" and "-slot" in change.names[0]:
         yield f"{change.names[0]} belongs to a slot and is swept"
     request = change.request
     if isinstance(request, InstanceRequest) and tags.SLOT in request.tags:
         slot = (change.ref.name, request.tags.get(tags.POOL, ""), request.tags[tags.SLOT])
         parts = sorted(attachments.attached_to(request.document))
-        if truth.slot_parts.setdefault(slot, parts) != parts or any(lost for _, lost in parts):
-            yield f"{request.name} gets {parts}; its slot has {truth.slot_parts[slot]}"
+        before, truth.slot_parts[slot] = truth.slot_parts.get(slot, parts), parts
+        needed = {part for part in before if not _giving_up(truth, change, part[0])}
+        if len(parts) != len(before) or needed - set(parts) or any(lost for _, lost in parts):
+            yield f"{request.name} gets {parts}; its slot has {before}"
+
+
+def _giving_up(truth: DisruptionChecker, change: Change, part: str) -> list[Identity]:
+    """Return ``identity`` of each spec that has given up the zone of a disk."""
+    zones = attachments.stored(truth.world.region.world, part).get("zones", ())
+    blocks = filter(None, (spec.identity for spec in truth.world.specs_of(change.ref)))
+    return [block for block in blocks if block.lost_zones.intersection(zones)]
+
+
+def new_vm_finds_data(truth: DisruptionChecker, change: Change) -> Iterator[str]:
+    """I41: a VM that Azure has created finds what the last one of its slot wrote, unless the spec has given that up."""
+    region, request = truth.world.region.world, change.request
+    parts = attachments.attached_to(request.document) if tags.SLOT in request.tags else ()
+    for disk in (part for part, _ in parts if "/disks/" in part):
+        slot, found = request.tags[tags.SLOT], slot_resources.files_on(region, disk)
+        earlier = truth.last_disks.get((change.ref.name, slot), disk)
+        is_given_up = any(slot in block.start_empty for block in _giving_up(truth, change, earlier))
+        if found != slot_resources.files_on(region, earlier) and (found or not is_given_up):
+            yield f"{request.name} finds {sorted(found)} on {disk}, and not what is on {earlier}"
+        if earlier != disk:
+            truth.world.record.hit("slot moved" if found else "slot emptied")
+        truth.last_disks[change.ref.name, slot] = disk
+        slot_resources.write_file(region, disk, request.name, str(truth.world.now))
 
 
 def backups_outlast_their_vm(

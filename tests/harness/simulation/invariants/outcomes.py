@@ -25,6 +25,7 @@ from tests.harness.simulation.moments import (
     REGULAR_PRICE,
     domain_of,
     is_being_updated,
+    is_in_lost_zone,
     least_cost,
     limits_of,
     pool_of,
@@ -213,9 +214,9 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield "I20", f"{name} does not serve: {now.vms[name].life.phase}"
     for name in sorted(now.members.keys() & now.drained):
         yield "I31", f"{name} gets no traffic"
-    for name, vm in now.vms.items():
-        if pool_of(fleet, vm) is None and name in now.members:
-            yield "I20", f"{name} is in no pool of the spec"
+    for name, vm in now.members.items():
+        if pool_of(fleet, vm) is None or is_in_lost_zone(fleet, vm):
+            yield "I20", f"{name} is in no pool of the spec, or in a zone that it gives up"
     for pool, fewest, most in it.ranges:
         if not fewest <= len(members := it.members_of(pool)) <= most:
             yield "I20", f"pool {pool.name!r} wants {fewest} to {most} and has {sorted(members)}"
@@ -343,7 +344,7 @@ def _is_locked(it: Situation) -> bool:
 
 
 def _is_capped(it: Situation) -> bool:
-    return it.fleet.placement.max_per_domain is not None
+    return it.fleet.placement.cap(it.fleet.replicas) is not None
 
 
 def _lacks_survivors(it: Situation) -> bool:
@@ -382,6 +383,9 @@ def _keeps_unwanted_vm(it: Situation) -> bool:
     """Whether a protected VM may be surplus, or a person has asked for its replacement."""
     kept = it.protected | it.now.held
     is_asked = any((name, Action.REPLACE) in it.world.checker.asked for name in kept)
+    is_asked |= any(
+        is_in_lost_zone(it.fleet, it.now.vms[name]) for name in kept & it.now.vms.keys()
+    )
     return is_asked or bool(kept and it.has_surplus)
 
 
