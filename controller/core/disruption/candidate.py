@@ -44,7 +44,8 @@ class Candidate:
 
     ``is_scheduled``: it can wait for a window, and for the end of an outage. ``needs_person``: its obstacle does not end
     otherwise. ``serves_again``: it rests, and its drain is undone. ``is_imminent``: Azure is about to evict it.
-    ``position``: its rank among the candidates of its reason, if these have an order of their own.
+    ``position``: its rank among the candidates of its reason, if these have an order of their own. ``is_for_zone``: the spec
+    has given up its zone.
     """
 
     member: Member
@@ -58,6 +59,7 @@ class Candidate:
     serves_again: bool = False
     is_imminent: bool = False
     position: int = 0
+    is_for_zone: bool = False
 
     def hindered(
         self, obstacle: Blocked | None, effect: Effect, *, needs_person: bool = False

@@ -110,11 +110,14 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
     if advance.is_stopped(context):
         return ()
     scaled_in = context.marked_for_scale_in
+    # If a lost zone is taken back, its records end first, so that the requests which they have deferred apply again.
+    for_zone = {name for name, record in context.disruption_records.items() if record.is_for_zone}
     return [
         _with_rules(context, cause, candidate)
         for cause in CAUSES
         for candidate in cause.find(context)
         if candidate.member.owned and candidate.member.name not in scaled_in
+        if candidate.is_for_zone or candidate.member.name not in for_zone
         if not _gets_no_successor(context, candidate)
     ]
 

@@ -5,7 +5,8 @@ request that waits for its turn. ``/r`` is an action other than a replacement, `
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
 A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
 ``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in is
-the request that it has taken the place of, with ``+`` if that is a stop that was sent. Both stand apart, so that older versions skip them.
+the request that it has taken the place of, with ``+`` if that is a stop that was sent. ``*`` says that ``identity.lostZones``
+has asked for the replacement, which can take the place of a request too. These three stand apart, so that older versions skip them.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -73,7 +74,8 @@ _ENTRY = re.compile(
     r"(?:/(?P<action>[a-z])(?P<number>\d{0,2}))?"
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
     r"(?: <(?P<postponed>\d{1,6}))?"
-    rf"(?: \?(?P<deferred>[a-z]?)(?:\+(?P<stopped>{tag_values.TIME}))?)?(?!\S)"
+    rf"(?: \?(?P<deferred>[a-z]?)(?:\+(?P<stopped>{tag_values.TIME}))?)?"
+    r"(?P<zone> \*)?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -98,8 +100,9 @@ class DisruptionRecord:
         unknown: The entry of a newer version.
         hooks_are_done: The action is a drain alone, and its hooks have ended it.
         was_down: The VM was down before its operation or maintenance, which is therefore not to blame if it stays down.
-        deferred: What a person had requested before a scale-in chose the VM. It is done if the VM stays after all.
+        deferred: What a person had requested before a scale-in or a lost zone took the VM. It is done if the VM stays after all.
         stopped_at: When ``deferred`` was sent, if it has switched the VM off. It then still holds, and is not sent again.
+        is_for_zone: The spec has asked for it by giving up the zone, so it ends if that is taken back.
     """
 
     key: str
@@ -118,6 +121,7 @@ class DisruptionRecord:
     was_down: bool = False
     deferred: Action | None = None
     stopped_at: datetime | None = None
+    is_for_zone: bool = False
 
     @property
     def text(self) -> str:
@@ -139,6 +143,7 @@ class DisruptionRecord:
             f" <{self.postponed}" if self.postponed and self.drained_at else "",
             f" ?{_LETTERS[self.deferred]}" if self.deferred else "",
             f"+{tag_values.format_start(self.stopped_at)}" if self.stopped_at else "",
+            " *" * self.is_for_zone,
         )
         return "".join(parts)
 
@@ -163,6 +168,11 @@ class DisruptionRecord:
         return self.action is Action.REPLACE and self.reason in REPLACEMENTS and not self.waits
 
     @property
+    def is_command(self) -> bool:
+        """Whether a person has asked for it with a command."""
+        return self.reason is Reason.ASKED and not self.is_for_zone
+
+    @property
     def is_by_person(self) -> bool:
         """Whether a person has asked that the VM is switched off or drained, and stays so."""
         is_lasting = self.action in _SWITCHING_OFF or self.action is Action.DRAIN
@@ -182,7 +192,7 @@ class DisruptionRecord:
 
     @property
     def as_requested(self) -> DisruptionRecord:
-        """The record with the deferred request in the place of the scale-in, if there is one."""
+        """The record with the deferred request in the place of what has deferred it, if there is one."""
         if self.deferred is None:
             return self
         return replace(
@@ -193,13 +203,14 @@ class DisruptionRecord:
             acted_at=self.stopped_at,
             deferred=None,
             stopped_at=None,
+            is_for_zone=False,
         )
 
     def for_scale_in(self, instance: Instance) -> DisruptionRecord:
         """Return the record of a scale-in that takes the place of this one. It keeps the drain, and what a person has asked for."""
         is_drained_by_person = self.action is Action.DRAIN and self.reason is Reason.ASKED
         asked = self.as_requested
-        is_unsent = asked.reason is Reason.ASKED and asked.acted_at is None
+        is_unsent = asked.is_command and asked.acted_at is None
         # A stop holds until the VM is seen to run again.
         may_be_off = asked.is_by_person and instance.power_state is not PowerState.RUNNING
         is_deferred = (is_unsent or may_be_off) and not is_drained_by_person
@@ -210,6 +221,13 @@ class DisruptionRecord:
             deferred=asked.action if is_deferred else None,
             stopped_at=asked.acted_at if is_deferred else None,
         ).with_drain_of(self)
+
+    def for_lost_zone(self, instance: Instance) -> DisruptionRecord:
+        """Return the record of a replacement that ``identity.lostZones`` asks for. It keeps as much of this one as a scale-in."""
+        kept = self.for_scale_in(instance)
+        if kept.stays_drained and kept.drained_at is None:
+            kept = replace(kept, stays_drained=False, deferred=Action.DRAIN)
+        return replace(kept, reason=Reason.ASKED, restoring=self.restoring, is_for_zone=True)
 
     def draining(self, now: datetime) -> DisruptionRecord:
         """Return the record with which a drain begins, unless one has begun."""
@@ -312,6 +330,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         stays_drained=bool(entry["stays"]),
         restoring=bool(entry["restoring"]),
         acted_at=tag_values.parse_time(entry["acted"]),
+        is_for_zone=bool(entry["zone"]),
         deferred=_ACTIONS.get(entry["deferred"]),
         stopped_at=tag_values.parse_time(entry["stopped"])
         if _ACTIONS.get(entry["deferred"]) in _SWITCHING_OFF
@@ -419,7 +438,7 @@ def request(
     found = {record.key: record for record in records}
     for key in map(key_of, members):
         before = found.get(key, DisruptionRecord(key, None, waits=True))
-        is_repeated = (before.reason, before.action) == (Reason.ASKED, action)
+        is_repeated = before.is_command and before.action is action
         if is_repeated and (before.acted_at is None or before.is_by_person):
             continue
         # What has begun keeps its place in the budget only if it is continued.

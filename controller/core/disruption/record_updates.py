@@ -150,6 +150,8 @@ def _new_record(context: PlanningContext, one: Candidate) -> DisruptionRecord:
         key_of(one.member), None
     )
     before = before if before.reason is one.reason else before.undrained()
+    if one.is_for_zone:
+        return before.for_lost_zone(one.member.instance)
     return DisruptionRecord(
         before.key,
         one.reason,
@@ -171,6 +173,8 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         and one.reason in {Reason.DRIFTED, Reason.UNHEALTHY, Reason.OPERATION}
     ):
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
+    if record and record.is_command and one.is_for_zone:
+        record = record.for_lost_zone(one.member.instance)
     if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
         keep = outcomes.restore if record.restoring else outcomes.add
         keep(one, record, Stage.PENDING, obstacle)

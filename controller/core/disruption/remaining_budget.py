@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 _OUTSIDE_BUDGET = frozenset({Action.DRAIN, Action.START})
 _DEFERRED = len(" ?r")
 _STOPPED_AT = len("+hu2x1")
+_FOR_ZONE = len(" *")
 _OTHER_TAGS = 16
 """How many tags of its own Evenkeel may have on a scale set, besides lists with several parts."""
 _OTHER_LISTS = (
@@ -96,7 +97,7 @@ def _deferred_requests(context: PlanningContext) -> Counter[str | None]:
     return Counter(
         key
         for name, record in context.records_in_force.items()
-        if record.deferred and not record.stopped_at
+        if record.deferred and not (record.stopped_at or record.is_for_zone)
         if name in context.pools and not is_overdue(context, record)
         for key in (context.pools[name].name, None)
     )
@@ -136,6 +137,7 @@ def used_length(context: PlanningContext) -> int:
         else full_length(context, members[name], record.action)
         + _DEFERRED * bool(record.deferred)
         + _STOPPED_AT * bool(record.stopped_at)
+        + _FOR_ZONE * record.is_for_zone
         for name, record in context.disruption_records.items()
     )
 

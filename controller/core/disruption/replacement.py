@@ -128,6 +128,8 @@ class _Advancer:
             replace(work.record, reason=work.candidate.reason),
             self._outcomes,
         )
+        if one.is_for_zone and not work.record.is_command:
+            record = replace(record, is_for_zone=True)
         if self._context.observed.locks is None:
             outcomes.add(
                 one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, NO_LOCKS

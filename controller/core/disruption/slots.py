@@ -29,7 +29,8 @@ def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
     for member in context.by_phase.active if identity and identity.lost_zones else ():
         zone = member.instance.zone
         if identity and zone in identity.lost_zones:
-            found = Candidate(member, Reason.ASKED, f"identity.lostZones names zone {zone}")
+            why = f"identity.lostZones names zone {zone}"
+            found = Candidate(member, Reason.ASKED, why, is_for_zone=True)
             protected = disruption_blockers.protection(context, member, Action.REPLACE)
             is_known = context.observed.locks is not None
             yield found.hindered(protected if is_known else None, Effect.FORBIDS)

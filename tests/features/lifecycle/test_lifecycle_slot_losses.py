@@ -229,6 +229,58 @@ def test_drained_vm_leaves_a_lost_zone() -> None:
     assert (web.names("delete"), len(web.serving)) == ([drained], 3)
 
 
+def give_up_and_take_back(web: SlotFleet, other_zone: str) -> None:
+    """Name the zone of slot 2 as lost for one pass, and go on without that in a new process."""
+    lose(web, otherZone=other_zone)
+    web.one_pass()
+    web.edit(identity={})
+    web.new_process()
+    web.run(30)
+
+
+@pytest.mark.parametrize("is_outdated", [False, True])
+def test_lost_zone_is_taken_back(*, is_outdated: bool) -> None:
+    """A VM that is being drained for a lost zone serves again when the spec no longer names that zone."""
+    web = SlotFleet(drain={"timeoutMinutes": 10})
+    if is_outdated:
+        web.edit(template=with_disks(NEW))
+        web.until(lambda: web.disruption_records)
+    name = next(iter(web.disruption_records), vm(2))
+    web.edit(identity={"lostZones": [web.vms[name].zone], "otherZone": "Snapshot"})
+    web.until(lambda: name not in web.serving)
+    web.edit(identity={}, template=with_disks())
+    web.new_process()
+    web.converge()
+    assert (web.names("delete"), len(web.serving)) == ([], 3)
+
+
+@pytest.mark.parametrize("other_zone", ["Snapshot", "Never"])
+@pytest.mark.parametrize("minutes", [0, 10])
+@pytest.mark.parametrize("action", [Action.DRAIN, Action.STOP])
+def test_request_outlasts_a_lost_zone(action: Action, minutes: int, other_zone: str) -> None:
+    """A VM that a person has drained or stopped is still so after its zone was given up and taken back."""
+    web = SlotFleet(repair={})
+    name = web.slots["2"].name
+    web.ask(name, action=action)
+    web.run(minutes)
+    give_up_and_take_back(web, other_zone)
+    assert (web.names("delete"), web.vms.keys() - web.serving) == ([], {name})
+    assert (len(web.kinds(name)), web.disruption_records[name].action) == (1, action)
+
+
+@pytest.mark.parametrize("is_first", [False, True])
+def test_replacement_outlasts_a_lost_zone(*, is_first: bool) -> None:
+    """A replacement that a person asks for before or after the zone is given up is made, although the zone is taken back."""
+    web = SlotFleet(drain={"timeoutMinutes": 5})
+    name = web.slots["2"].name
+    if not is_first:
+        lose(web, otherZone="Snapshot")
+        web.one_pass()
+    web.ask(name)
+    give_up_and_take_back(web, "Snapshot")
+    assert web.names("delete") == [name]
+
+
 def test_identity_is_not_added_to_vms() -> None:
     """A fleet whose VMs have no slots is not changed after ``identity`` is added, and says what to do."""
     web = RunningFleet(template=with_disks(deleteOption="Detach"), update=quick())
