@@ -156,7 +156,14 @@ def _wanted_but_missing(context: PlanningContext, draft: PlanDraft) -> list[Memb
     """Return the VMs that may not serve. A substitute is not one of the wanted VMs, so the floor is no lower without it."""
     missing = [vm for vm in draft.remaining if context.serving[vm.name] is not Answer.YES]
     counted = [vm for vm in draft.remaining if vm.name not in context.lost] if missing else []
-    additional = {*context.decisions.replacing, *substitutes.find_doubles(context, counted)}
+    replacing = context.decisions.replacing
+    # If its pool has grown since, a leftover substitute has a place of its own.
+    doubles = (
+        name
+        for name, stays in substitutes.find_doubles(context, counted).items()
+        if stays in replacing or context.surplus()[context.pools[name].name] > 0
+    )
+    additional = {*replacing, *doubles}
     return [vm for vm in missing if vm.name not in additional]
 
 
@@ -199,6 +206,14 @@ def _waiting_for_surge(context: PlanningContext) -> set[str]:
     """
     pending = marking.select(context).pending
     waiting = {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
+    # So do those that wait for a step which one of them has to complete.
+    stopped = {context.pools[name].name for name in waiting}
+    waiting |= {
+        one.member.name
+        for one, obstacle in pending
+        if obstacle.reason is Prevented.ROLLOUT_STEP
+        and context.pools[one.member.name].name in stopped
+    }
     additional = (name for pool in context.fleet.pools for name in substitutes_in(context, pool))
     surge_works = bool(waiting) and any(context.health[name] is Answer.YES for name in additional)
     return waiting if surge_works else set()

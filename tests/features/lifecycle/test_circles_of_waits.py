@@ -692,6 +692,28 @@ def test_scale_in_and_replacement_never_alternate(seconds: int) -> None:
     assert (web.names("delete"), len(web.serving), web.stalled) == ([vm(5)], 3, "Held")
 
 
+@pytest.mark.parametrize("is_leftover", [False, True])
+def test_surge_passes_to_a_later_step(*, is_leftover: bool) -> None:
+    """A VM whose successor serves waits for no silent VM of another pool, also if that belongs to a later step of its rollout."""
+    web = RunningFleet(**pools(front=8, back=3), update=quick(maxSurge=1))
+    web.missing = 2
+    front, back = (
+        [name for name, found in web.vms.items() if found.tags[POOL] == pool]
+        for pool in ("front", "back")
+    )
+    web.skip(30)
+    web.ask(front[0])
+    web.until(lambda: web.sent("create"))
+    for name in back[:2]:
+        set_health(web, name, Health.UNKNOWN)
+    if is_leftover:
+        web.by_hand(back[1], TagChange({tags.REPLACES: back[0]}))
+    web.edit(pools=pools(front=8)["pools"] + pools(NEW, back=3)["pools"])
+    web.converge()
+    assert web.names("delete")[0] == front[0]
+    assert sorted(web.names("delete")[1:]) == back
+
+
 def test_silent_vms_in_two_pools() -> None:
     """An old VM that is silent is replaced, although a young one of another pool never reports either."""
     web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1), **pools(a=2, b=1))
