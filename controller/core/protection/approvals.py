@@ -61,7 +61,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
-        outside=0 if fleet.absent else len(context.by_phase.outside),
+        outside=0 if fleet.absent or fleet.suspended else len(context.by_phase.outside),
         in_large_removal=large_removal.must_wait(
             fleet, context.observed, by_edit, used, now, evicted=evicted
         ),

@@ -590,3 +590,13 @@ def test_new_size_ends_lack_of_capacity() -> None:
     web.until(lambda: web.stalled == "NoCapacity" and not (web.plan.steps or web.plan.creating))
     web.edit(sizes=["Standard_D2as_v5"])
     assert stall_before(web, lambda: web.sent("install")) is None
+
+
+def test_paused_fleet_asks_for_no_approval() -> None:
+    """The approval for a removed pool is asked for when the pause ends, like that of a large scale-in."""
+    web = RunningFleet(**pools(a=2, b=2))
+    web.edit(suspend=True, **pools(a=2))
+    assert not web.one_pass().awaits_approval
+    web.edit(suspend=None)
+    web.run(5)
+    assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
