@@ -121,7 +121,7 @@ def _availability(
     """An edit leaves as many VMs that may serve as are desired, or as there were before."""
     if fleet.absent:
         return
-    running = {one.name for one in observed.owned if _is_on(one.instance, now)} - no_loss
+    running = _running(fleet, observed.owned, now) - no_loss
     edits = [step for step in plan.deletes if step.reason in _OF_EDITS]
     victims = {one.instance for step in edits for one in step.victims}
     left = len(running - victims)
@@ -159,9 +159,7 @@ def _replacements(
     restarted = disruption.restarted_names(plan)
     taken = disruption.replaced_names(plan) | restarted
     members = observed.owned if taken else ()
-    running = {
-        one.name for one in members if _is_on(one.instance, now) and not _is_given_up(fleet, one)
-    } - no_loss
+    running = _running(fleet, members, now) - no_loss
     if not taken & running:
         return
     left = len(running - restarted - set(plan.victims))
@@ -201,6 +199,10 @@ def _is_lacking(fleet: Fleet, member: Member, now: datetime) -> bool:
         wanted = {pool.name for pool in fleet.pools if pool.count}
         return _counts(member.instance, now) or (member.pool or "") not in wanted
     return phase in {Phase.HUNG, Phase.STOPPED, Phase.FAILED, Phase.UNHEALTHY}
+
+
+def _running(fleet: Fleet, members: Collection[Member], now: datetime) -> set[str]:
+    return {vm.name for vm in members if _is_on(vm.instance, now) and not _is_given_up(fleet, vm)}
 
 
 def _is_given_up(fleet: Fleet, member: Member) -> bool:

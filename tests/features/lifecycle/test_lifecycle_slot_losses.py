@@ -17,7 +17,7 @@ from controller.formats.text import json_text
 from controller.formats.views.domains import VmKind, domains_of
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.spec.values import Action
-from providers.base import InstanceRequest, Priority, SingleDelete, TagChange
+from providers.base import InstanceRequest, PowerOperation, Priority, SingleDelete, TagChange
 from providers.simulated import slot_resources
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.world import attachments, events
@@ -227,6 +227,18 @@ def test_drained_vm_leaves_a_lost_zone() -> None:
     assert f"identity.lostZones names zone {zone}" in web.plan.deletes[0].victims[0].why
     web.converge()
     assert (web.names("delete"), len(web.serving)) == ([drained], 3)
+
+
+def test_scale_in_in_a_lost_zone() -> None:
+    """A surplus VM that is down with its lost zone is deleted, although another VM is off."""
+    web = SlotFleet()
+    surplus = web.slots["3"]
+    web.by_hand(web.slots["1"].name, PowerOperation.DEALLOCATE)
+    web.scenario(zone_outages=(ZoneOutage(surplus.zone),))
+    web.skip(5)
+    web.edit(replicas=2, identity={"lostZones": [surplus.zone]})
+    web.run(5)
+    assert web.names("delete") == [surplus.name]
 
 
 def give_up_and_take_back(web: SlotFleet, other_zone: str) -> None:
