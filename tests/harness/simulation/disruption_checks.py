@@ -628,7 +628,8 @@ class DisruptionChecker(InvariantChecker):
         """I32: each entry of ``operations`` is carried out at most once on a VM."""
         self._operations[name, action] += 1
         specs = self.world.specs_of(ref)
-        asked = {one.id for spec in specs for one in spec.operations if one.action is action}
+        entries = (one for spec in specs for one in spec.operations if one.action is action)
+        asked = {one.id for one in entries if not one.members or name in one.members}
         if self._operations[name, action] > len(asked):
             self.world.report("I32", f"{name} gets {action} once more than {sorted(asked)} ask for")
 

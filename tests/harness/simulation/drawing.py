@@ -115,6 +115,14 @@ _EVENTS_OF = {
     "pauses": {Event.FLEET_PAUSED: (1.0,), Event.FLEET_RESUMED: (0.4,)},
     "lifted_guards": {Event.GUARD_LIFTED: (1.0, 0.3)},
     "lost_zones": {Event.ZONE_GIVEN_UP: (1.0, 0.3, 0.1)},
+    "named_operations": {Event.OPERATION: (1.0,)},
+    "cancels": {
+        Event.DRAIN: (0.4,),
+        Event.REPLACE: (0.7,),
+        Event.REDEPLOY: (0.3,),
+        Event.REPLACE_CANCELLED: (1.0,),
+        Event.COMMANDS_UNDONE: (0.6,),
+    },
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }

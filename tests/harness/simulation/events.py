@@ -112,6 +112,9 @@ class Events:
             Event.DRAIN: partial(self.request, Action.DRAIN),
             Event.REPLACE: partial(self.request, Action.REPLACE),
             Event.RESTART: partial(self.request, Action.RESTART),
+            Event.REDEPLOY: partial(self.request, Action.REDEPLOY),
+            Event.REPLACE_CANCELLED: self._cancel_replacement,
+            Event.COMMANDS_UNDONE: self.undo_commands,
             Event.PAUSE: partial(command, control.Command.PAUSE),
             Event.UNDO: partial(command, control.Command.UNDO),
             Event.RESTART_ROLLOUT: partial(command, control.Command.RESTART),
@@ -219,7 +222,9 @@ class Events:
 
     def _add_operation(self, ref: ScaleSetRef) -> bool:
         before = self._world.desired[ref.name].operations
-        added = (f"op-{len(before)}", self._rng.choice(_OPERATIONS))
+        count = 2 * self._world.options.traits.named_operations
+        names = {vm.name for _ in range(count) if (vm := self.choose_vm(ref))}
+        added = (f"op-{len(before)}", self._rng.choice(_OPERATIONS), tuple(sorted(names)))
         return self._commit(ref, operations=(*before, added))
 
     def _protect(self, ref: ScaleSetRef) -> bool:
@@ -397,6 +402,21 @@ class Events:
         )
         self._write(ref, tags.LEAVING, disruption_records.format_records(asked))
         self._world.checker.asked.add((member.name, action))
+        return True
+
+    def _cancel_replacement(self, ref: ScaleSetRef) -> bool:
+        context = self._context(ref)
+        marked = [
+            vm
+            for vm in context.by_phase.active
+            if (record := context.disruption_records.get(vm.name)) and record.asks_for_successor
+        ]
+        if not marked:
+            return False
+        kept = [self._rng.choice(marked)]
+        left = disruption_records.withdraw(disruption_records.read_records(context.observed), kept)
+        left = power.with_stops(left, power.stopped_among(kept), context.now)
+        self._write(ref, tags.LEAVING, disruption_records.format_records(left))
         return True
 
     def _stop(self, ref: ScaleSetRef) -> bool:

@@ -119,7 +119,7 @@ class DesiredFleet:
     """The content of a spec file. ``approval`` is a token; ``annotation`` changes only the text.
 
     ``shares`` distribute the replicas over the pools, and ``versions`` has an entry for each. With ``autoscale``,
-    ``replicas`` is what the usual load needs. ``operations`` are ids and actions. ``protected`` are names of VMs, and
+    ``replicas`` is what the usual load needs. ``operations`` are ids, actions and VMs. ``protected`` are names of VMs, and
     when the protection ends, if it does. ``suspended`` are processes and ``lifted`` are guards, each with its end.
     """
 
@@ -135,7 +135,7 @@ class DesiredFleet:
     adopt: tuple[str, ...] = ()
     remove: tuple[str, ...] = ()
     versions: tuple[Version, ...] = (Version(),) * len(_POOLS)
-    operations: tuple[tuple[str, str], ...] = ()
+    operations: tuple[tuple[str, str, tuple[str, ...]], ...] = ()
     protected: tuple[tuple[str, str], ...] = ()
     suspended: tuple[tuple[str, str], ...] = ()
     lifted: tuple[tuple[str, str], ...] = ()
@@ -207,14 +207,14 @@ class DesiredFleet:
         )
 
     def _identity(self) -> Block:
-        how = self.traits.lost_zones
+        how, only = self.traits.lost_zones, self.traits.slots_keep
         slots = [
             f"{pool}/{number}".lstrip("/")
             for pool, count in self.numbers.items()
             for number in range(1, count + 1)
         ]
         return _given(
-            keep=["dataDisks", "address", "hostName"],
+            keep=[only] if only else ["dataDisks", "address", "hostName"],
             otherZone=how in {"Snapshot", "Never"} and how,
             startEmpty=how == "Empty" and slots,
             lostZones=self.lost_zone and [self.lost_zone],
@@ -252,7 +252,7 @@ class DesiredFleet:
             "repair": repair,
             "rebalance": traits.rebalance,
             "operations": [
-                {"id": name, "do": do, "members": "all"} for name, do in self.operations
+                {"id": name, "do": do, "members": vms or "all"} for name, do, vms in self.operations
             ],
         }
 
@@ -311,7 +311,7 @@ class DesiredFleet:
         storage = "Premium_ZRS" if traits.lost_zones == "Redundant" else "Premium_LRS"
         disk = {"lun": 0, "sizeGiB": 32, "storageAccountType": storage}
         found = kind.template | _given(
-            dataDisks=traits.slots and [disk],
+            dataDisks=traits.slots and traits.slots_keep != "address" and [disk],
             extensions=traits.extension and kind.template is _LINUX and [_EXTENSION],
         )
         if not traits.health:

@@ -40,6 +40,9 @@ class Traits:
         zone_share: The value of ``maxPercentPerZone``.
         guards: ``overshoot`` and ``unhealthyPercent`` of ``limits``.
         lifted_guards: People turn guards off with ``limits.overrides``.
+        slots_keep: All that ``identity`` keeps, if that is only one thing.
+        named_operations: Operations are for some VMs only.
+        cancels: People take their commands back while the work goes on.
     """
 
     quorum: str = ""
@@ -88,6 +91,9 @@ class Traits:
     min_domains: int | None = None
     guards: Block | None = None
     lifted_guards: bool = False
+    slots_keep: str = ""
+    named_operations: bool = False
+    cancels: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -258,6 +264,9 @@ _DRAWN_APART = {
     "min_domains": Feature(0.06, _one_of(2, 3)),
     "guards": Feature(0.06, _guards),
     "lifted_guards": Feature(0.06, _on),
+    "slots_keep": Feature(0.05, _one_of("dataDisks", "address"), ("slots",)),
+    "named_operations": Feature(0.06, _on, ("update",)),
+    "cancels": Feature(0.06, _on, ("health",)),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import MANAGER
+from controller.core.model.tags import MANAGER, TOMBSTONE
 from controller.core.protection.locks import deletion_lock
 from providers.base import ScaleSetRequest
 from providers.simulated.world.lifecycle import Phase
@@ -220,16 +220,17 @@ def suspensions_respected(truth: GroundTruth, change: Change) -> None:
     soon = truth.world.region.clock.at(truth.world.now + 60)
     if fleet and any(one.process == verb and one.until > soon for one in fleet.suspensions):
         truth.world.report("I4", f"{verb} is suspended, and is sent for {change.names}")
-    if fleet and fleet.suspended and not _only_ends_claim(truth, change):
+    if fleet and fleet.suspended and not _only_withdraws(truth, change):
         truth.world.report("I4", f"the fleet is paused, and {verb} is sent for {change.names}")
 
 
-def _only_ends_claim(truth: GroundTruth, change: Change) -> bool:
-    """A process that stops lets another one manage the fleet."""
+def _only_withdraws(truth: GroundTruth, change: Change) -> bool:
+    """A process that stops ends its claim, and a pause cancels the deletion of its fleet (decision 0030)."""
     found = truth.world.region.world.sets.get(change.ref.id.lower())
     if found is None or not isinstance(change.request, ScaleSetRequest):
         return False
-    return {name for name, _ in found.tags.items() ^ change.request.tags.items()} <= {MANAGER}
+    changed = {name for name, _ in found.tags.items() ^ change.request.tags.items()}
+    return changed <= {MANAGER, TOMBSTONE}
 
 
 def no_creation_while_absent(truth: GroundTruth, change: Change) -> None:
