@@ -18,6 +18,7 @@ from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
+from controller.core.placement.spot_mix import split_by_priority
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -478,8 +479,15 @@ def _refused_moves(context: PlanningContext, draft: PlanDraft) -> Iterator[Block
         if survival := kept_promises.owed_promise(context, pool):
             counts = _promises(context).by_domain(_staying(context), survival.pool)
             emptiest = min(counts, key=lambda name: counts[name])
-            if cause := _offers(context, pool).refusal_in(context.topology.place_of(emptiest)):
+            place, priority = context.topology.place_of(emptiest), _next_priority(context, pool)
+            if cause := _offers(context, pool).refusal_in(place, priority):
                 yield refusal(context.topology, emptiest, survival.name, cause)
+
+
+def _next_priority(context: PlanningContext, pool: Pool) -> Priority:
+    vms = context.members_of(pool, context.by_phase.active)
+    to_add = split_by_priority(pool, Counter(vm.instance.priority for vm in vms), 1)
+    return max(to_add, key=lambda priority: to_add[priority])
 
 
 def _before_deletion(context: PlanningContext, member: Member) -> Counts:

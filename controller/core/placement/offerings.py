@@ -240,8 +240,8 @@ class PoolOfferings:
             return min(ending, key=lambda one: (str(one.until), one.detail))
         return min(known, key=lambda one: one.reason is not Prevented.QUOTA, default=None)
 
-    def refusal_in(self, zone: str | None) -> Blocked | None:
-        """Return why no VM of the pool can even be tried in a zone; None if one can."""
+    def refusal_in(self, zone: str | None, wanted: Priority | None = None) -> Blocked | None:
+        """Return why no VM of the pool, or none of a ``wanted`` priority, can even be tried in a zone; None if one can."""
         spot = self.pool.spot
         priorities = [_SPOT] if spot else []
         if (
@@ -251,6 +251,9 @@ class PoolOfferings:
             or spot.regular_percentage_above_base
         ):
             priorities.append(Priority.REGULAR)
+        falls_back = wanted is _SPOT and spot and spot.fallback_to_regular
+        if wanted and not falls_back:
+            priorities = [wanted]
         found = (
             self.refusal(size, zone, priority)
             for size in self.pool.sizes

@@ -687,6 +687,22 @@ def test_move_follows_a_broken_vm(promise: str, is_full: bool) -> None:
     assert {request.zone for request in web.sent("create")} == {zone}
 
 
+@pytest.mark.parametrize("regular", [10, 90], ids=["Spot", "Regular"])
+def test_owed_move_in_a_spot_mix(regular: int) -> None:
+    """A move that waits for a full zone stalls its fleet, although the zone has refused only the priority that the mix wants."""
+    web = Web(replicas=4, spot={"regularPercentageAboveBase": regular})
+    alone, zone = only_vm_of_a_zone(web)
+    web.region.make_unhealthy(alone)
+    web.run(20)
+    web.fill(zone, minutes=60)
+    web.edit(spare="Zone", replicas=2)
+    web.until(lambda: web.sent("create"))
+    web.until(lambda: web.stalled or web.last.converged, 50)
+    assert web.stalled == "Promise"
+    web.converge()
+    assert web.zones == Counter("123")
+
+
 def test_lower_count_keeps_a_needed_vacancy() -> None:
     """If the count falls while a full zone lacks the successor of its only voter, that zone gets a voter when it has capacity."""
     web = Web(replicas=4, quorum={}, update=quick(maxUnavailable=1, maxSurge=0))
