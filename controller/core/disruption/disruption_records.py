@@ -222,9 +222,12 @@ class DisruptionRecord:
             stopped_at=asked.acted_at if is_deferred else None,
         ).with_drain_of(self)
 
-    def for_lost_zone(self, instance: Instance) -> DisruptionRecord:
+    def for_lost_zone(self, instance: Instance, now: datetime) -> DisruptionRecord:
         """Return the record of a replacement that ``identity.lostZones`` asks for. It keeps as much of this one as a scale-in."""
-        kept = self.for_scale_in(instance)
+        kept, asked = self.for_scale_in(instance), self.as_requested
+        # Unlike a scale-in, it does not wait until Azure shows a stop.
+        if asked.is_by_person and asked.is_in_progress(instance, now):
+            kept = replace(kept, deferred=asked.action, stopped_at=asked.acted_at)
         if kept.stays_drained and kept.drained_at is None:
             kept = replace(kept, stays_drained=False, deferred=Action.DRAIN)
         return replace(kept, reason=Reason.ASKED, restoring=self.restoring, is_for_zone=True)

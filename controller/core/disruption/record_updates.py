@@ -151,7 +151,7 @@ def _new_record(context: PlanningContext, one: Candidate) -> DisruptionRecord:
     )
     before = before if before.reason is one.reason else before.undrained()
     if one.is_for_zone:
-        return before.for_lost_zone(one.member.instance)
+        return before.for_lost_zone(one.member.instance, context.now)
     return DisruptionRecord(
         before.key,
         one.reason,
@@ -174,7 +174,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     ):
         outcomes.draft.blocked.append(replace(obstacle, optional=True))
     if record and record.is_command and one.is_for_zone:
-        record = record.for_lost_zone(one.member.instance)
+        record = record.for_lost_zone(one.member.instance, context.now)
     if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
         keep = outcomes.restore if record.restoring else outcomes.add
         keep(one, record, Stage.PENDING, obstacle)

@@ -8,10 +8,13 @@ from typing import Any
 import pytest
 
 from controller.core import guard
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
-from controller.core.plan import plan
+from controller.core.plan import observe_context, plan
+from controller.engine.actions import power
+from controller.engine.actions.changes import Change, Situation
+from controller.engine.actions.requests import ActionName, ActionRequest, Person
 from controller.formats.documents.observation import observation_document, read_observation
 from controller.formats.text import json_text
 from controller.formats.views.domains import VmKind, domains_of
@@ -291,6 +294,32 @@ def test_replacement_outlasts_a_lost_zone(*, is_first: bool) -> None:
     web.ask(name)
     give_up_and_take_back(web, "Snapshot")
     assert web.names("delete") == [name]
+
+
+def command(web: SlotFleet, action: ActionName, **parameters: Any) -> Change:
+    """Write the tags of a command, and send no request."""
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    request = ActionRequest(action=action, person=Person("ana", "user"), **parameters)
+    change = power.decide(request, Situation(web.fleet, context, seen.plan))
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, change.tags[tags.LEAVING]))
+    return change
+
+
+@pytest.mark.parametrize("other_zone", ["Snapshot", "Never"])
+@pytest.mark.parametrize("arrives", [False, True])
+def test_unseen_stop_outlasts_a_lost_zone(other_zone: str, *, arrives: bool) -> None:
+    """A stop that Azure does not show yet in the next pass is neither undone nor repeated when the zone is taken back."""
+    web = SlotFleet(repair={})
+    name = web.slots["2"].name
+    lose(web, otherZone=other_zone)
+    command(web, ActionName.STOP, instance=name, force=True)
+    web.one_pass()
+    if arrives:
+        web.by_hand(name, PowerOperation.POWER_OFF)
+    web.edit(identity={})
+    web.run(40)
+    assert (web.kinds(name), name in web.disruption_records) == ([], arrives)
 
 
 def test_identity_is_not_added_to_vms() -> None:
