@@ -125,8 +125,15 @@ def overridden(context: PlanningContext, member: Member, action: Action) -> Iter
         or (record.drained_at and record.is_by_person and not record.waits)
     ):
         return
-    if record.reason in {Reason.ASKED, Reason.OPERATION}:
+    if record.is_command or record.reason is Reason.OPERATION:
         yield f"This takes the place of the earlier request for {member.name} ({record.action})."
+
+
+def lost_zone(context: PlanningContext, member: Member) -> Iterator[str]:
+    """Say that the spec asks for the replacement of a VM, which no command ends."""
+    identity, zone = context.fleet.identity, member.instance.zone
+    if identity and zone in identity.lost_zones:
+        yield f"{member.name} is still to be replaced, and other work on it waits, while identity.lostZones names zone {zone}."
 
 
 def next_pass(context: PlanningContext) -> str:

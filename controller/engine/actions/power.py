@@ -97,6 +97,7 @@ def _decide(
     notes = (
         *instance_checks.overridden(context, member, action),
         *_afterwards(request, context, member),
+        *instance_checks.lost_zone(context, member),
     )
     if _drains_first(request, context, member) and not is_drained:
         if advance.is_stopped(context):

@@ -81,6 +81,8 @@ def _notes(
     if request.cancel:
         if context.fleet.update.rolling:
             yield "A rollout still replaces those that are outdated."
+        for member in members:
+            yield from instance_checks.lost_zone(context, member)
         for member in power.stopped_among(_replaced_among(context, members)):
             yield f"{member.name} stays off until {suggest('start', context.fleet.title, member.name)}."
         return

@@ -13,8 +13,10 @@ from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.plan import observe_context, plan
 from controller.engine.actions import power
+from controller.engine.actions import replace as replace_action
 from controller.engine.actions.changes import Change, Situation
-from controller.engine.actions.requests import ActionName, ActionRequest, Person
+from controller.engine.actions.requests import ActionRequest, Person
+from controller.engine.actions.table import ActionName
 from controller.formats.documents.observation import observation_document, read_observation
 from controller.formats.text import json_text
 from controller.formats.views.domains import VmKind, domains_of
@@ -301,7 +303,8 @@ def command(web: SlotFleet, action: ActionName, **parameters: Any) -> Change:
     seen = web.preview()
     context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
     request = ActionRequest(action=action, person=Person("ana", "user"), **parameters)
-    change = power.decide(request, Situation(web.fleet, context, seen.plan))
+    decide = replace_action.decide if action is ActionName.REPLACE else power.decide
+    change = decide(request, Situation(web.fleet, context, seen.plan))
     web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, change.tags[tags.LEAVING]))
     return change
 
@@ -320,6 +323,21 @@ def test_unseen_stop_outlasts_a_lost_zone(other_zone: str, *, arrives: bool) -> 
     web.edit(identity={})
     web.run(40)
     assert (web.kinds(name), name in web.disruption_records) == ([], arrives)
+
+
+@pytest.mark.parametrize("action", [ActionName.REPLACE, ActionName.DRAIN])
+def test_commands_keep_no_vm_in_a_lost_zone(action: ActionName) -> None:
+    """A command that would end another replacement says that the spec still asks for this one."""
+    web = SlotFleet(drain={"timeoutMinutes": 5})
+    name = web.slots["2"].name
+    lose(web, otherZone="Snapshot")
+    web.one_pass()
+    cancel = action is ActionName.REPLACE
+    said = " ".join(command(web, action, instance=name, instances=(name,), cancel=cancel).notes)
+    web.converge()
+    assert web.names("delete") == [name]
+    assert "identity.lostZones" in said
+    assert "takes the place" not in said
 
 
 def test_identity_is_not_added_to_vms() -> None:
