@@ -230,7 +230,7 @@ def _only_withdraws(truth: GroundTruth, change: Change) -> bool:
     if found is None or not isinstance(change.request, ScaleSetRequest):
         return False
     changed = {name for name, _ in found.tags.items() ^ change.request.tags.items()}
-    return changed <= {MANAGER, TOMBSTONE}
+    return changed <= {MANAGER} | ({TOMBSTONE} - change.request.tags.keys())
 
 
 def no_creation_while_absent(truth: GroundTruth, change: Change) -> None:
