@@ -86,7 +86,7 @@ EXPECTED = frozenset(
         "approval awaited",
         "overshoot frozen",
         *("fault domain full", "count raised", "count limited", "lock kept"),
-        *("slot moved", "slot emptied"),
+        *("slot moved", "slot emptied", "migration went back"),
         "one-shot",
         "specs reverted",
         "torn trail",

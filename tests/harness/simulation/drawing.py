@@ -123,6 +123,9 @@ _EVENTS_OF = {
         Event.REPLACE_CANCELLED: (1.0,),
         Event.COMMANDS_UNDONE: (0.6,),
     },
+    "turns": {Event.MIGRATION_TURNED: (1.0, 0.5, 0.2)},
+    "fallback": {Event.NO_METRIC: (1.0,)},
+    "skips_image": {Event.GOOD_IMAGE: (1.0,), Event.IMAGE_SKIPPED: (1.0,)},
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }

@@ -33,8 +33,6 @@ _NOTICED_SECONDS = 120.0
 """By then a process has read a new commit, and lists show a change."""
 _METRIC_SECONDS = 90.0
 """By then the workload has published the jobs of a VM that works again, and a daemon has sampled them."""
-_PAUSE_SECONDS = (60.0, 600.0, 2400.0)
-"""How long a pause outlasts the faults. Deadlines of rollouts, drains and creations pass meanwhile."""
 _VISITS = 5
 """How often people may have to act. Each approval is valid once, and one obstacle can hide the next."""
 _SEARCH_SECONDS = 4500.0
@@ -70,9 +68,7 @@ class Ending:
         """
         world = self._world
         world.heal()
-        for ref in (ref for ref in world.refs if world.desired[ref.name].is_paused):
-            await pass_time(world.rng.choice(_PAUSE_SECONDS))
-            world.events.set_paused(ref, is_paused=False)
+        await world.events.end_interruptions()
         for visit in range(_VISITS + 1):
             obstacles = await self._wait_for_rest()
             if obstacles is None:

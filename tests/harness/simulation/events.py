@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale import overrides
@@ -51,6 +52,8 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _OLD_SECONDS = 40 * 86_400.0
+_INTERRUPTION_SECONDS = (60.0, 600.0, 2400.0)
+"""How long a pause outlasts the faults. Deadlines of rollouts, drains and creations pass meanwhile."""
 _WEEK_MINUTES = 7 * 24 * 60
 _OPERATIONS = ("Restart", "Restart", "Redeploy", "InstallPatches")
 
@@ -92,10 +95,13 @@ class Events:
             Event.PROTECTION: self._protect,
             Event.PROTECTION_REMOVED: self.remove_protections,
             Event.SUSPENSION: self._suspend,
-            Event.FLEET_PAUSED: partial(self.set_paused, is_paused=True),
-            Event.FLEET_RESUMED: partial(self.set_paused, is_paused=False),
+            Event.FLEET_PAUSED: partial(self._set_paused, is_paused=True),
+            Event.FLEET_RESUMED: partial(self._set_paused, is_paused=False),
             Event.GUARD_LIFTED: self._lift_guard,
             Event.ZONE_GIVEN_UP: self._toggle_lost_zone,
+            Event.MIGRATION_TURNED: self._turn_migration,
+            Event.IMAGE_SKIPPED: self._skip_image,
+            Event.NO_METRIC: self._silence_metric,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
             Event.LOST_ZONE: self._lose_zone,
@@ -175,10 +181,13 @@ class Events:
             self._world.region.add(BadTemplate(image=image, outcome=outcome, after=after))
         desired = self._world.desired[ref.name]
         if desired.traits.follows_image and desired.versions[0].image == LATEST:
-            self.latest_image = image
-            self._world.region.publish_image(image)
+            self._publish(image)
             return True
         return self._commit(ref, versions=self._edited(ref, image=image))
+
+    def _publish(self, image: str) -> None:
+        self.latest_image = image
+        self._world.region.publish_image(image)
 
     def _edit_data(self, outcome: TemplateOutcome | None, ref: ScaleSetRef) -> bool:
         text = f"data-{self._next_image()}-of-users"
@@ -251,12 +260,20 @@ class Events:
         until = self._world.region.clock.at(self._world.now + self._rng.uniform(120, 1200))
         return f"{until:%Y-%m-%dT%H:%M:%SZ}"
 
-    def set_paused(self, ref: ScaleSetRef, *, is_paused: bool) -> bool:
-        """Pause or resume a fleet in its spec."""
+    def _set_paused(self, ref: ScaleSetRef, *, is_paused: bool) -> bool:
         desired = self._world.desired[ref.name]
         return desired.is_paused != is_paused and self._world.actors.commit_spec(
             replace(desired, is_paused=is_paused)
         )
+
+    def _turn_migration(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        others = [way for way in ("", "Paused", "Back", "Back") if way != desired.direction]
+        return self._world.actors.commit_spec(replace(desired, direction=self._rng.choice(others)))
+
+    def _skip_image(self, ref: ScaleSetRef) -> bool:
+        skipped = self._world.desired[ref.name].skipped
+        return self._commit(ref, skipped=(*skipped, self.latest_image))
 
     def _toggle_lost_zone(self, ref: ScaleSetRef) -> bool:
         """Give up a zone, which may still work, or take that back."""
@@ -297,6 +314,9 @@ class Events:
 
     def _change_load(self, ref: ScaleSetRef) -> None:
         self._world.workload.extra[ref.name] = self._rng.choice([-2, -1, 1, 2, HEADROOM + 1])
+
+    def _silence_metric(self, _ref: ScaleSetRef) -> None:
+        self._world.workload.silent_since = self._world.now
 
     def _make_unhealthy(self, ref: ScaleSetRef) -> bool:
         one, cure = self.choose_vm(ref), self._rng.choice([None, None, Cure.RESTART, Cure.REDEPLOY])
@@ -477,6 +497,19 @@ class Events:
         return True
 
     # ---- after the faults
+
+    async def end_interruptions(self) -> None:
+        """After some time, resume the fleets and their migrations, repair the metric, and publish an image that is not skipped."""
+        world = self._world
+        stopped = [one for one in world.desired.values() if one.is_paused or one.direction]
+        has_skipped = any(self.latest_image in one.skipped for one in world.desired.values())
+        if stopped or has_skipped or world.workload.silent_since < inf:
+            await pass_time(self._rng.choice(_INTERRUPTION_SECONDS))
+        world.workload.silent_since = inf
+        for desired in stopped:
+            world.actors.commit_spec(replace(desired, is_paused=False, direction=""))
+        if has_skipped:
+            self._publish(self._next_image())
 
     def undo_commands(self, ref: ScaleSetRef) -> None:
         """Start the VMs that people have stopped, cancel their drains, and end their pause."""

@@ -190,6 +190,8 @@ class Event(StrEnum):
     FLEET_RESUMED = "fleet resumed"
     GUARD_LIFTED = "guard lifted"
     ZONE_GIVEN_UP = "zone given up or taken back"
+    MIGRATION_TURNED = "migration paused or turned"
+    IMAGE_SKIPPED = "image skipped"
     # Mistakes in edits.
     TYPO = "typing error in a number"
     BLOCK_LOST = "block lost in a merge"
@@ -207,6 +209,7 @@ class Event(StrEnum):
     EARLY_NOTICE = "eviction expected"
     FULL_QUOTA = "quota used up"
     LOAD = "load changes"
+    NO_METRIC = "metric of the load fails"
     # Conditions that outlast the faults.
     SIZE_WITHOUT_QUOTA = "size without quota"
     NO_QUOTA = "quota of 0"

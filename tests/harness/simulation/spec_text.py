@@ -141,6 +141,8 @@ class DesiredFleet:
     lifted: tuple[tuple[str, str], ...] = ()
     is_paused: bool = False
     lost_zone: str = ""
+    direction: str = ""
+    skipped: tuple[str, ...] = ()
     has_renamed_pool: bool = False
     has_metrics: bool = True
 
@@ -202,6 +204,7 @@ class DesiredFleet:
             goneHooks=traits.gone_hooks and ["forget"],
             suspend=self.is_paused or _temporary("process", self.suspended),
             migrateFrom=traits.migration and self.old_set,
+            migration=traits.migration and self.direction,
             **({"pools": pools} if traits.pools else pools[0]),
             **self._blocks(),
         )
@@ -245,7 +248,7 @@ class DesiredFleet:
             "spare": traits.spare_zone and "Zone",
             "update": update
             | _given(
-                image=traits.follows_image and {"follow": True, "minAgeDays": 0},
+                image=traits.follows_image and _given(follow=True, minAgeDays=0, skip=self.skipped),
                 backendHealth=traits.backend_health,
             ),
             "drain": drain,
@@ -295,8 +298,10 @@ class DesiredFleet:
             )
         if off:
             schedules.append({"name": "night", "running": off["running"]} | _period(off, "from"))
+        more = self.traits.fallback if self.has_metrics else None
         return _given(
             schedules=schedules,
+            fallbackReplicas=more is not None and max(1, replicas + more),
             minReplicas=min(replicas, 2),
             maxReplicas=replicas + HEADROOM,
             metrics=self.has_metrics and [{"name": "load", "targetPerMember": LOAD_PER_VM}],

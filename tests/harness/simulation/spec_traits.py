@@ -43,6 +43,9 @@ class Traits:
         slots_keep: All that ``identity`` keeps, if that is only one thing.
         named_operations: Operations are for some VMs only.
         cancels: People take their commands back while the work goes on.
+        turns: People pause a migration, or go back.
+        fallback: The metric of the load fails, and ``fallbackReplicas`` is this many VMs above the usual load.
+        skips_image: People add the latest version of a followed image to ``skip``.
     """
 
     quorum: str = ""
@@ -94,6 +97,9 @@ class Traits:
     slots_keep: str = ""
     named_operations: bool = False
     cancels: bool = False
+    turns: bool = False
+    fallback: int | None = None
+    skips_image: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -267,6 +273,9 @@ _DRAWN_APART = {
     "slots_keep": Feature(0.05, _one_of("dataDisks", "address"), ("slots",)),
     "named_operations": Feature(0.06, _on, ("update",)),
     "cancels": Feature(0.06, _on, ("health",)),
+    "turns": Feature(0.06, _on, ("migration",)),
+    "fallback": Feature(0.06, _one_of(0, 1, 2), ("autoscale",)),
+    "skips_image": Feature(0.05, _on, ("follows_image",)),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

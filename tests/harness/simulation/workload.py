@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from math import inf
 from typing import TYPE_CHECKING
 
 from controller.engine.hooks.hook_definition import HookDefinition
@@ -21,12 +22,16 @@ _BUSY_SHARE = 0.25
 
 
 class Workload:
-    """``extra`` is the load of each fleet beyond the usual one, in VMs for each pool. ``busy`` are the VMs with a job."""
+    """``extra`` is the load of each fleet beyond the usual one, in VMs for each pool. ``busy`` are the VMs with a job.
+
+    No load is published after ``silent_since``.
+    """
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.extra: dict[str, int] = {}
         self.busy: set[str] = set()
+        self.silent_since = inf
 
     @property
     def metrics(self) -> MetricSettings:
@@ -46,7 +51,9 @@ class Workload:
         world = self._world
         while world.options.traits.autoscale or world.options.traits.workers:
             for ref in world.refs:
-                for name in world.desired[ref.name].numbers:
+                for name in (
+                    world.desired[ref.name].numbers if world.now < self.silent_since else ()
+                ):
                     load = self.need(ref, name) * LOAD_PER_VM
                     self._publish(f"load-{ref.name}-{name}", value=load)
                     self._publish(f"load-{ref.name}-{name}{RENAMED}", value=load)

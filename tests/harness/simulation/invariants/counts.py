@@ -137,8 +137,17 @@ def count_keeps_its_bounds(
             continue
         low = min(*earlier, *(low for low, _ in bounds))
         high = max(*earlier, *(high for _, high in bounds))
+        if _lacks_metric(truth.world, fleet, pool, moments[0]):
+            low = min(earlier)
         if not low <= count <= high:
             yield f"pool {pool.name!r} gets the count {count}, and must keep {low} to {high}"
+
+
+def _lacks_metric(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> bool:
+    """Whether only the load could lower a count, and its last value is too old. Clocks may be wrong by a minute."""
+    is_edited = not all(_has_same(spec, pool) for spec in world.specs_of(fleet.ref))
+    is_limited = world.options.traits.off_hours or world.events.overrides
+    return moment.at > world.workload.silent_since + 240 and not (is_edited or is_limited)
 
 
 def _left_by_override(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> int:

@@ -12,12 +12,13 @@ from controller.core.model.serials import LATE_REQUEST
 from controller.core.protection import approval_tokens
 from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import key_of_pool
-from controller.spec.values import Action
+from controller.spec.values import Action, Direction
 from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
 from providers.migration import OldVmAction, OldVmChange
 from providers.simulated import slot_resources
 from providers.simulated.world import attachments
+from providers.traffic import TrafficChange
 from tests.harness.simulation.invariants.counts import count_keeps_its_bounds
 from tests.harness.simulation.moments import (
     SPOT_PRICE,
@@ -153,13 +154,43 @@ def old_vms_stay_until_replaced(
     if not (isinstance(request, OldVmChange) and request.action in _TAKING):
         return
     name = request.vm.name
+    truth.old_vms_taken.add(name)
+    if all(moment.old_vms.get(name) for moment in moments):
+        yield from _both_sets_keep_floor(truth, change, fleet, moments, {name})
+
+
+def new_vms_stay_until_replaced(
+    truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I27: the same holds for a new VM, when a migration goes back."""
+    is_back = fleet.migration and fleet.migration.direction is Direction.BACK
+    if not (is_back and fleet.replicas and change.intent):
+        return
+    stopped = change.request.stop if isinstance(change.request, TrafficChange) else ()
+    taken = {
+        name
+        for name in (change.names if change.deletes else stopped)
+        if change.intent.reasons[name] == "ScaleIn"
+        if all(name in moment.proven & moment.serving for moment in moments)
+    }
+    if taken:
+        truth.world.record.hit("migration went back")
+        yield from _both_sets_keep_floor(truth, change, fleet, moments, taken)
+
+
+def _both_sets_keep_floor(
+    truth: DisruptionChecker,
+    change: Change,
+    fleet: Fleet,
+    moments: Sequence[Moment],
+    taken: set[str],
+) -> Iterator[str]:
     serving = {old for moment in moments for old, serves in moment.old_vms.items() if serves}
     down = {old for old, serves in moments[-1].old_vms.items() if not serves}
     # No process can know that a VM has failed since it last read the old set, unless it has caused that.
     seen = truth.old_vms_seen(change.ref) - truth.old_vms_taken
-    serving -= {name, *(down - seen)}
-    truth.old_vms_taken.add(name)
     serving |= {new for moment in moments for new in moment.serving}
+    serving -= taken | (down - seen)
     wanted = min(spec.replicas for spec in truth.world.specs_of(change.ref) if spec.replicas)
     # An override sets the count of old and new VMs together.
     counts = [with_most_vms(fleet, [moment]).replicas for moment in moments]
@@ -167,8 +198,8 @@ def old_vms_stay_until_replaced(
     # Old VMs have no pool, so a percentage is of the whole fleet.
     share = fleet.update.max_unavailable
     least = wanted - (share.rounded_down(max(counts)) if share else 0)
-    if all(moment.old_vms.get(name) for moment in moments) and len(serving) < least:
-        yield f"{request.action} of {name}: only {sorted(serving)} serve, and the floor is {least}"
+    if len(serving) < least:
+        yield f"{change.verb} of {sorted(taken)}: only {sorted(serving)} serve, and the floor is {least}"
 
 
 def cost_limit_is_kept(
@@ -348,6 +379,7 @@ CHECKS = (
     ("I41", slots_keep_their_data),
     ("I22", backups_outlast_their_vm),
     ("I27", old_vms_stay_until_replaced),
+    ("I27", new_vms_stay_until_replaced),
     ("I42", cost_limit_is_kept),
     ("I43", waves_keep_their_order),
     ("I9", large_edits_are_approved),
