@@ -72,6 +72,7 @@ class Events:
         self._edits = 3000 if world.options.traits.follows_image else 1
         self.latest_image = f"{self._edits}.0.0"
         self._before: dict[str, tuple[Version, ...]] = {}
+        self._skipped: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
         self.undone: dict[str, set[str]] = {}
@@ -273,6 +274,7 @@ class Events:
 
     def _skip_image(self, ref: ScaleSetRef) -> bool:
         skipped = self._world.desired[ref.name].skipped
+        self._skipped.add(self.latest_image)
         return self._commit(ref, skipped=(*skipped, self.latest_image))
 
     def _toggle_lost_zone(self, ref: ScaleSetRef) -> bool:
@@ -502,7 +504,8 @@ class Events:
         """After some time, resume the fleets and their migrations, repair the metric, and publish an image that is not skipped."""
         world = self._world
         stopped = [one for one in world.desired.values() if one.is_paused or one.direction]
-        has_skipped = any(self.latest_image in one.skipped for one in world.desired.values())
+        # A version that ``skip`` has rolled back is not tried again, even if that edit is reverted.
+        has_skipped = self.latest_image in self._skipped
         if stopped or has_skipped or world.workload.silent_since < inf:
             await pass_time(self._rng.choice(_INTERRUPTION_SECONDS))
         world.workload.silent_since = inf
