@@ -14,6 +14,7 @@ from controller.core.migration.state import (
     read_state,
     size_before,
 )
+from controller.core.model.availability import LEAVING, classify
 from controller.spec.values import Direction, Share
 
 if TYPE_CHECKING:
@@ -111,7 +112,9 @@ def _total(state: State, observed: Observed, existing: int) -> int:
     if state.is_undone:
         return max(existing, own_vms(state.fleet, record))
     if _is_going_back(state):
-        needed = min(existing, state.new_needed(len(state.serving())))
+        # A VM that an edit has taken from its pool is needed as much as any other.
+        present = sum(classify(vm.instance, state.now) not in LEAVING for vm in observed.owned)
+        needed = min(max(existing, present), state.new_needed(len(state.serving())))
         return max(needed, state.new_needed(len(state.returnable())))
     needed = state.new_needed(record.on)
     if direction is Direction.FORWARD and not (state.obstacle or closed_window(state)):

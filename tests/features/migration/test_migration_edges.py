@@ -15,7 +15,7 @@ from providers.simulated.world.companions import FailedProbe
 from providers.simulated.world.scenario import CapacityLimit, Cure
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, CONSENT, UNIFORM, MigratingFleet
-from tests.harness.running_fleet import OLD, vm
+from tests.harness.running_fleet import NEW, OLD, pools, template, vm
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -128,6 +128,21 @@ def test_way_back_replaces_needed_vms(deleted: str, needed: int) -> None:
         "OldSet",
         "Back",
     )
+
+
+@pytest.mark.parametrize("left", [{"a": 0}, {"a": 1}, {}], ids=["emptied", "smaller", "removed"])
+def test_way_back_during_a_move(left: dict[str, int]) -> None:
+    """VMs that an edit takes from their pool serve until old VMs do, and the way back ends without them."""
+    other = {"name": "b", "sizes": ["Standard_D4s_v5"], "template": template(NEW)}
+    fleet = MigratingFleet(**pools(a=3))
+    fleet.converge()
+    moved = other | {"replicas": 3 - sum(left.values())}
+    fleet.edit(migration="Back", pools=[*pools(**left)["pools"], moved])
+    if not left:
+        fleet.one_pass()
+        fleet.approve()
+    fleet.converge(60)
+    assert (fleet.lowest, len(fleet.old_serving), fleet.vms) == (3, 3, {})
 
 
 def test_way_back_passes_a_failed_start() -> None:
