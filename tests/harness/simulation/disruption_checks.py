@@ -544,6 +544,7 @@ class DisruptionChecker(InvariantChecker):
             self._creations_begun(fleet, written)
         if tags.SERIALS not in before:
             self._forget_operations(fleet)
+            self._undo_unknown_hooks(fleet)
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
@@ -559,6 +560,11 @@ class DisruptionChecker(InvariantChecker):
             elif one:
                 # The VM lacked its tags when its drain was recorded.
                 self.drains_begun.setdefault(name, one.moments[0].at)
+
+    def _undo_unknown_hooks(self, fleet: Fleet) -> None:
+        """Only the lost tags named a hook that the spec no longer has, so people undo its drains: docs/reference/tags.md."""
+        for vm in () if fleet.drain and fleet.drain.hooks else self.members(fleet.ref):
+            self.world.hooks.forget(vm.name)
 
     def _forget_operations(self, fleet: Fleet) -> None:
         """When lost tags are written again, nothing shows an operation that the spec lacks and that no VM still needs."""

@@ -369,15 +369,9 @@ class Events:
             self._world.checker.stopped[one.name] = self._world.now
         return True
 
-    def _wipe_tags(self, ref: ScaleSetRef) -> bool:
-        world = self._world
-        # Only the tags name a hook that has drained a VM and that the spec no longer has.
-        by_hook = any(vm.name in world.hooks.drained for vm in world.checker.members(ref))
-        if by_hook and world.desired[ref.name].traits.drain is None:
-            return False
+    def _wipe_tags(self, ref: ScaleSetRef) -> None:
         self.store_set_tags(ref, dict(neighbour.TAGS))
-        world.checker.tags_wiped(ref)
-        return True
+        self._world.checker.tags_wiped(ref)
 
     # ---- commands
 
