@@ -295,8 +295,15 @@ def large_edits_are_approved(
     needed = max(spec.replicas for spec in world.specs_of(change.ref))
     if fleet.pools[0].autoscale and world.options.controllers:
         needed = sum(world.workload.need(change.ref, pool.name) for pool in fleet.pools)
-    # Without replicas a migration stops, so the edit removes no old VM.
-    counted = moments if left or is_old_vm else [replace(moment, old_vms={}) for moment in moments]
+    # The edit removes no old VM while a migration is paused, goes back or has no replicas.
+    is_stopped = not left or (
+        fleet.migration and fleet.migration.direction is not Direction.FORWARD
+    )
+    counted = (
+        moments
+        if is_old_vm or not is_stopped
+        else [replace(moment, old_vms={}) for moment in moments]
+    )
     added = _added_by_overrides(truth, fleet, moments[0])
     had = min(needed, *(_in_place(moment, added) for moment in counted))
     # An approved edit of autoscale lets the count fall, whatever smaller edit follows it.
