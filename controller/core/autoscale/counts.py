@@ -56,7 +56,17 @@ def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
         fleet = replace(fleet, pools=tuple(pools))
     if fleet.migration is None or fleet.absent:
         return fleet
-    return share.with_share(fleet, fleet.migration, observed, count_members(fleet, observed))
+    return share.with_share(fleet, fleet.migration, observed, new_vms(fleet, observed))
+
+
+def new_vms(fleet: Fleet, observed: Observed) -> share.NewVms:
+    """Count the VMs of a migrating fleet that has all its replicas."""
+    members, existing = _active(fleet, observed), count_members(fleet, observed)
+    present = {vm.name for vm in members} - _doubled(fleet, observed, members)
+    return share.NewVms(
+        kept={pool.name: min(pool.count, existing[pool.name]) for pool in fleet.pools},
+        present=min(fleet.count, len(present)),
+    )
 
 
 def _wanted(fleet: Fleet, pool: Pool, entry: PoolCount | None) -> WantedCount | None:
@@ -304,6 +314,14 @@ def _count(
     if not set(pools.values()) <= {pool.name for pool in fleet.pools}:
         assigned = _assigned(fleet, members, stored, observed.observed_at)
         pools = {name: pool.name for name, pool in assigned.items()}
+    doubled = _doubled(fleet, observed, members)
+    return Counter(
+        pools[one.name] for one in members if one.name in pools and one.name not in doubled
+    )
+
+
+def _doubled(fleet: Fleet, observed: Observed, members: Sequence[Member]) -> set[str]:
+    """Return the VMs whose place another one has."""
     replaced = disruption_records.records_by_name(observed).keys() & {
         one.instance.tags.get(tags.REPLACES) for one in members
     }
@@ -312,9 +330,7 @@ def _count(
         # Of a VM and all its substitutes, one counts.
         last = {old: new for new, old in sorted(named.items())}
         replaced.update(last, (new for new, old in named.items() if old and last[old] != new))
-    return Counter(
-        pools[one.name] for one in members if one.name in pools and one.name not in replaced
-    )
+    return replaced
 
 
 def most_replicas(pool: Pool) -> int:

@@ -56,7 +56,10 @@ def check(proposal: Proposal) -> Iterator[str]:
         yield "old VMs would be taken out of service before the edit is approved"
     replicas = sum(pool.wanted.total for pool in fleet.pools)
     begun = (int(head[1]), int(head[2]), int(head[3] or replicas)) if head else (0, 0, replicas)
-    yield from _floor(fleet, migration, observed, plan, begun)
+    # After the way back, the old VMs are their owner's, who may switch them off.
+    is_undone = head and migration.direction is Direction.BACK and re.search("/p?u", head[0])
+    if not is_undone:
+        yield from _floor(fleet, migration, observed, plan, begun)
 
 
 def _digest(text: str) -> str:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import count_members
+from controller.core.autoscale.counts import count_members, new_vms
 from controller.core.disruption import marking
 from controller.core.disruption.pace import read_pace
 from controller.core.gate.old_set import OldSetGate
@@ -90,7 +90,8 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
             draft.records[MIGRATION] = with_kept(context.observed, 0)
         return
     existing = min(fleet.count, count_members(fleet, context.observed).total())
-    state = read_state(fleet, fleet.migration, context.observed, existing)
+    size = new_vms(fleet, context.observed).size(fleet.migration, context.observed)
+    state = read_state(fleet, fleet.migration, context.observed, size)
     new = _serving(context, draft)
     work = _decide(context, state, new) if acts else _Work({})
     record = state.record
@@ -100,7 +101,7 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
     draft.add_steps(filter(None, (one.step for one in work.marked.values())))
     draft.hook_calls += (call for one in work.marked.values() for call in one.calls)
     draft.blocked += [one for one in waits if one.reason not in _PASSING]
-    kept = size_before(fleet, context.observed, existing)
+    kept = size_before(fleet, context.observed, size)
     text = format_record(record) if record else with_kept(context.observed, kept)
     is_writable = acts and (context.observed.exists or draft.steps)
     is_changed = bool(is_writable and text != tag_values.read(context.observed, MIGRATION))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from controller.core.migration.record import read_kept, read_record
 from controller.core.migration.state import (
     budget_of,
     closed_window,
@@ -14,7 +15,6 @@ from controller.core.migration.state import (
     read_state,
     size_before,
 )
-from controller.core.model.availability import LEAVING, classify
 from controller.spec.values import Direction, Share
 
 if TYPE_CHECKING:
@@ -23,6 +23,24 @@ if TYPE_CHECKING:
     from controller.core.migration.state import State
     from controller.core.model.observed import Observed
     from controller.spec.values import Fleet, Migration
+
+
+@dataclass(frozen=True, slots=True)
+class NewVms:
+    """The VMs of a migrating fleet. A VM and its successor count once.
+
+    Attributes:
+        kept: Those for which their pool has replicas, by pool name.
+        present: These and the VMs that an edit has taken from their pool, up to the replicas of the fleet.
+    """
+
+    kept: Mapping[str, int]
+    present: int
+
+    def size(self, migration: Migration, observed: Observed) -> int:
+        """Return the size of the fleet. Once one is recorded, VMs that leave a pool would count twice: others are created for them."""
+        is_recorded = read_record(observed, migration) or read_kept(observed)
+        return sum(self.kept.values()) if is_recorded else self.present
 
 
 def whole(fleet: Fleet) -> Fleet:
@@ -42,13 +60,11 @@ def whole(fleet: Fleet) -> Fleet:
     )
 
 
-def with_share(
-    fleet: Fleet, migration: Migration, observed: Observed, existing: Mapping[str, int]
-) -> Fleet:
-    """Return a whole fleet with the replicas that it has for now. ``existing`` are its VMs by pool name."""
-    kept = {one.name: min(one.count, existing[one.name]) for one in fleet.pools}
-    state = read_state(fleet, migration, observed, sum(kept.values()))
-    total = _total(state, observed, sum(kept.values()))
+def with_share(fleet: Fleet, migration: Migration, observed: Observed, new: NewVms) -> Fleet:
+    """Return a whole fleet with the replicas that it has for now."""
+    kept = new.kept
+    state = read_state(fleet, migration, observed, new.size(migration, observed))
+    total = _total(state, observed, new)
     if total >= fleet.count and not _is_going_back(state):
         return fleet
     shares = _divided(fleet, kept, min(total, fleet.count))
@@ -104,18 +120,18 @@ def _is_going_back(state: State) -> bool:
     return is_back and state.record is not None and not (state.is_undone or state.obstacle)
 
 
-def _total(state: State, observed: Observed, existing: int) -> int:
+def _total(state: State, observed: Observed, new: NewVms) -> int:
     """Only ``migration: Back`` removes VMs. It replaces lost ones for which no old VM can return."""
     record, direction = state.record, state.migration.direction
+    existing = new.size(state.migration, observed)
     if record is None:
         return size_before(state.fleet, observed, existing)
     if state.is_undone:
         return max(existing, own_vms(state.fleet, record))
+    # A VM that an edit has taken from its pool is needed as much as any other.
+    in_use = min(new.present, state.new_needed(len(state.serving())))
     if _is_going_back(state):
-        # A VM that an edit has taken from its pool is needed as much as any other.
-        present = sum(classify(vm.instance, state.now) not in LEAVING for vm in observed.owned)
-        needed = min(max(existing, present), state.new_needed(len(state.serving())))
-        return max(needed, state.new_needed(len(state.returnable())))
+        return max(in_use, state.new_needed(len(state.returnable())))
     needed = state.new_needed(record.on)
     if direction is Direction.FORWARD and not (state.obstacle or closed_window(state)):
         surge, missing = budget_of(state.fleet)
@@ -129,7 +145,7 @@ def _total(state: State, observed: Observed, existing: int) -> int:
         if on == 1:
             # The last old VM stays until a new one serves, whatever may be missing.
             needed = max(needed, 1)
-    return max(existing, needed)
+    return max(existing, in_use, needed)
 
 
 def _divided(fleet: Fleet, existing: Mapping[str, int], total: int) -> dict[str, int]:

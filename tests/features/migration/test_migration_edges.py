@@ -130,19 +130,69 @@ def test_way_back_replaces_needed_vms(deleted: str, needed: int) -> None:
     )
 
 
-@pytest.mark.parametrize("left", [{"a": 0}, {"a": 1}, {}], ids=["emptied", "smaller", "removed"])
-def test_way_back_during_a_move(left: dict[str, int]) -> None:
-    """VMs that an edit takes from their pool serve until old VMs do, and the way back ends without them."""
+each_move = pytest.mark.parametrize(
+    "left", [{"a": 0}, {"a": 1}, {}], ids=["emptied", "smaller", "removed"]
+)
+
+
+def move(fleet: MigratingFleet, left: dict[str, int], total: int, **more: Any) -> None:
+    """Give the replicas that are not ``left`` to a new pool, which no existing VM fits."""
     other = {"name": "b", "sizes": ["Standard_D4s_v5"], "template": template(NEW)}
-    fleet = MigratingFleet(**pools(a=3))
-    fleet.converge()
-    moved = other | {"replicas": 3 - sum(left.values())}
-    fleet.edit(migration="Back", pools=[*pools(**left)["pools"], moved])
+    moved = other | {"replicas": total - sum(left.values())}
+    fleet.edit(pools=[*pools(**left)["pools"], moved], **more)
     if not left:
         fleet.one_pass()
         fleet.approve()
+
+
+@each_move
+def test_way_back_during_a_move(left: dict[str, int]) -> None:
+    """VMs that an edit takes from their pool serve until old VMs do, and the way back ends without them."""
+    fleet = MigratingFleet(**pools(a=3))
+    fleet.converge()
+    move(fleet, left, 3, migration="Back")
     fleet.converge(60)
     assert (fleet.lowest, len(fleet.old_serving), fleet.vms) == (3, 3, {})
+
+
+@each_move
+@pytest.mark.parametrize("consent", [CONSENT, {}], ids=["paused", "waiting"])
+def test_move_at_the_beginning(left: dict[str, int], consent: dict[str, str]) -> None:
+    """A fleet keeps its size if the edit that adds a migration also moves its replicas."""
+    fleet = MigratingFleet(2, migrateFrom=None, **pools(a=2))
+    fleet.owner.uniform(2, consent)
+    fleet.converge()
+    fleet.least = 4
+    move(fleet, left, 4, migrateFrom=UNIFORM, migration="Paused" if consent else None)
+    fleet.run(20)
+    assert (len(fleet.vms), fleet.serving_by_pool()["b"]) == (2, 2 - sum(left.values()))
+
+
+@each_move
+def test_move_during_a_pause(left: dict[str, int]) -> None:
+    """A VM that serves in place of an unhealthy old one gets a successor in the other pool."""
+    fleet = MigratingFleet(**pools(a=3))
+    fleet.until(lambda: len(fleet.vms) == 3)
+    fleet.edit(migration="Paused")
+    fleet.run(10)
+    fleet.region.make_unhealthy(min(fleet.old_on))
+    move(fleet, left, 3)
+    fleet.run(20)
+    assert (len(fleet.vms), fleet.serving_by_pool()["b"]) == (3, 3 - sum(left.values()))
+
+
+@each_move
+def test_move_after_the_way_back(left: dict[str, int]) -> None:
+    """The additional VMs of a move do not resume the way back, which would start VMs that their owner has switched off."""
+    fleet = MigratingFleet(2, migrateFrom=None, **pools(a=2))
+    fleet.converge()
+    fleet.edit(migrateFrom=UNIFORM, migration="Back", **pools(a=4))
+    fleet.converge()
+    fleet.owner.send("POST", f"{UNIFORM}/deallocate")
+    fleet.owner.settle()
+    move(fleet, left, 4)
+    fleet.converge(30)
+    assert (fleet.old_requests, len(fleet.vms)) == ([], 2)
 
 
 def test_way_back_passes_a_failed_start() -> None:
