@@ -14,10 +14,12 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from controller.core.migration.record import read_record
 from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Prevented
 from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.scaling.catalog_changes import catalog_after
+from controller.spec.values import Direction
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -55,6 +57,8 @@ def lacks_room(blocked: Sequence[Blocked]) -> bool:
 
 def missing_early(context: PlanningContext, active: Sequence[Member]) -> int:
     """Return how many serving VMs the fleet may lack if there is no room for both old and new ones."""
+    if _waits_for_old_set(context):
+        return 0
     # A failed creation gets a successor.
     coming = {member.name for member in (*context.by_phase.creating, *context.by_phase.failed)}
     present = Counter(context.pools[one.name].name for one in active)
@@ -76,6 +80,15 @@ def missing_early(context: PlanningContext, active: Sequence[Member]) -> int:
     every = (*active, *context.by_phase.outside)
     serving = sum(context.serving[one.name] is not Answer.NO for one in every)
     return min(off, few, max(0, context.fleet.count - serving)) + few
+
+
+def _waits_for_old_set(context: PlanningContext) -> bool:
+    """Whether a migration goes back. Its old VMs need no room, and the others stay until those serve."""
+    migration = context.fleet.migration
+    if migration is None or migration.direction is not Direction.BACK:
+        return False
+    record = read_record(context.observed, migration)
+    return not (record and record.is_undone)
 
 
 def spared(

@@ -195,6 +195,17 @@ def test_move_after_the_way_back(left: dict[str, int]) -> None:
     assert (fleet.old_requests, len(fleet.vms)) == ([], 2)
 
 
+@each_move
+def test_way_back_during_a_move_without_quota(left: dict[str, int]) -> None:
+    """No VM is deleted early to make room for one that the way back would delete as well."""
+    fleet = MigratingFleet(**pools(a=3))
+    fleet.converge()
+    fleet.scenario(quotas={"standardDSv5Family": 14})
+    move(fleet, left, 3, migration="Back")
+    fleet.converge(60)
+    assert (fleet.lowest, len(fleet.old_serving), fleet.vms) == (3, 3, {})
+
+
 def test_way_back_passes_a_failed_start() -> None:
     """An old VM that finds no host is reported and tried again later, and the others are started meanwhile."""
     fleet = MigratingFleet(2)
