@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import count_members, new_vms
+from controller.core.autoscale.counts import new_vms
 from controller.core.disruption import marking
 from controller.core.disruption.pace import read_pace
 from controller.core.gate.old_set import OldSetGate
@@ -89,8 +89,8 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
         if acts and read_kept(context.observed):
             draft.records[MIGRATION] = with_kept(context.observed, 0)
         return
-    existing = min(fleet.count, count_members(fleet, context.observed).total())
-    size = new_vms(fleet, context.observed).size(fleet.migration, context.observed)
+    vms = new_vms(fleet, context.observed)
+    existing, size = vms.present, vms.size(fleet.migration, context.observed)
     state = read_state(fleet, fleet.migration, context.observed, size)
     new = _serving(context, draft)
     work = _decide(context, state, new) if acts else _Work({})

@@ -206,6 +206,19 @@ def test_way_back_during_a_move_without_quota(left: dict[str, int]) -> None:
     assert (fleet.lowest, len(fleet.old_serving), fleet.vms) == (3, 3, {})
 
 
+def test_way_back_does_not_end_before_a_removed_pool() -> None:
+    """The VM of a removed pool stays while the old one is unhealthy and the new pool has no quota."""
+    fleet = MigratingFleet(1, **pools(a=1))
+    fleet.until(lambda: fleet.vms)
+    fleet.edit(migration="Paused")
+    fleet.run(10)
+    fleet.region.make_unhealthy("legacy_0")
+    fleet.scenario(quotas={"standardDSv5Family": 4})
+    move(fleet, {}, 1, migration="Back")
+    fleet.run(20)
+    assert (len(fleet.serving), fleet.plan.migration.state) == (1, "Back")
+
+
 def test_way_back_passes_a_failed_start() -> None:
     """An old VM that finds no host is reported and tried again later, and the others are started meanwhile."""
     fleet = MigratingFleet(2)
