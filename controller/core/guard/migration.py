@@ -123,7 +123,7 @@ def _floor(
     removed = {
         one.instance
         for step in plan.deletes
-        if step.reason is Reason.SCALE_IN
+        if step.reason in {Reason.SCALE_IN, Reason.POOL_REMOVED}
         for one in step.victims
     }
     old = {one.name for one in (observed.old_set.vms if observed.old_set else ()) if _serves(one)}

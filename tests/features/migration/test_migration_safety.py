@@ -22,7 +22,7 @@ from providers.errors import Forbidden, Transient
 from providers.middleware import Call, Middleware
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, GROUP, UNIFORM, MigratingFleet
-from tests.harness.running_fleet import template
+from tests.harness.running_fleet import NEW, pools, template
 from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
@@ -375,6 +375,21 @@ def test_removed_field_warns_of_drains() -> None:
     fleet.edit(migrateFrom=UNIFORM, migration="Paused", drain=None)
     fleet.run(5)
     assert len(fleet.old_serving) == 3
+
+
+def test_guard_keeps_a_removed_pool() -> None:
+    """On the way back, the guard rejects the approved deletion of a pool while no old VM serves in its place."""
+    fleet = MigratingFleet(1, **pools(a=1))
+    fleet.converge()
+    fleet.scenario(quotas={"standardDSv5Family": 4})
+    other = pools(NEW, b=1)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+    fleet.edit(migration="Back", pools=[other])
+    all_off = fleet.one_pass().observed.old_set
+    fleet.approve()
+    fleet.until(lambda: fleet.plan.deletes)
+    observed = replace(fleet.last.observed, old_set=all_off)
+    found = guard.check(fleet.fleet, observed, fleet.plan, observed.observed_at)
+    assert "only 0 new and 0 old VMs would serve in place of 1" in found
 
 
 def test_guard_keeps_added_replicas() -> None:
