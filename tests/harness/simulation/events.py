@@ -497,6 +497,10 @@ class Events:
     async def end_interruptions(self) -> None:
         """After some time, resume the fleets and their migrations, repair the metric, and publish an image that is not skipped."""
         world = self._world
+        if world.options.traits.turns and self._rng.random() < 0.5:
+            # Few migrations get far while the faults last.
+            await pass_time(900.0)
+            world.actors.commit_spec(replace(world.desired[world.refs[0].name], direction="Back"))
         stopped = [one for one in world.desired.values() if one.is_paused or one.direction]
         # A version that ``skip`` has rolled back is not tried again, even if that edit is reverted.
         has_skipped = self.latest_image in self._skipped

@@ -170,7 +170,7 @@ def new_vms_stay_until_replaced(
     taken = {
         name
         for name in (change.names if change.deletes else stopped)
-        if change.intent.reasons[name] == "ScaleIn"
+        if change.intent.reasons[name] in {"ScaleIn", "PoolRemoved"}
         if all(name in moment.proven & moment.serving for moment in moments)
     }
     if taken:

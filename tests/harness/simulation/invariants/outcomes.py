@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.operations_record import parse_operations
+from controller.core.disruption.operations_record import key_of_operation, parse_operations
 from controller.core.model import tags
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
@@ -235,10 +235,12 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
 def _has_unfinished_operation(it: Situation) -> bool:
     """A fleet does not wait for warm and quarantined VMs, or for its remains: docs/concepts/disruptions.md, "Operations"."""
     now, vms = it.now, {**it.now.vms, **it.remains}
-    for reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).values():
+    named = {key_of_operation(entry): entry.members for entry in it.fleet.operations}
+    for key, reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).items():
         needing = {name for name in vms if reach.is_needed(serial_of(name) or -1)}
         if 0 in reach.passed:
             needing |= {name for name, vm in vms.items() if tags.NEEDS in vm.tags}
+        needing.intersection_update(named.get(key) or vms)
         if not (reach.is_complete or (needing and needing <= {*now.roles, *it.remains})):
             return True
     return False
