@@ -15,7 +15,7 @@ from controller.core.disruption.operations_record import key_of_operation
 from controller.core.model import tag_values, tags
 from controller.core.model.serials import serial_of
 from controller.core.rollout.progress import parse_progress, word
-from controller.spec.values import Action
+from controller.spec.values import Action, Direction
 from providers.base import (
     Health,
     InstallPatches,
@@ -43,6 +43,7 @@ from tests.harness.simulation.moments import (
     image_in,
     image_on,
     is_being_updated,
+    is_in_lost_zone,
     limits_of,
     pool_of,
     roles_of,
@@ -239,9 +240,12 @@ class DisruptionChecker(InvariantChecker):
             self.images_not_tried |= wanted - tried
 
     def _images_tried(self, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
-        """A fleet tries no image without rollouts, while it is to be deleted, or in a pool without VMs of its own."""
+        """A fleet tries no image without rollouts, while it is to be deleted or goes back, or in a pool without VMs of its own."""
+        is_leaving = fleet.absent or (
+            fleet.migration and fleet.migration.direction is Direction.BACK
+        )
         fleet = with_most_vms(fleet, [now])
-        for pool in fleet.pools if fleet.update.is_given and not fleet.absent else ():
+        for pool in fleet.pools if fleet.update.is_given and not is_leaving else ():
             own = [name.lower() for name, vm in now.vms.items() if pool_of(fleet, vm) is pool]
             is_empty = not (pool.replicas or (own and fleet.scale_in.deallocates))
             running = {name for name in own if name not in now.roles}
@@ -521,6 +525,9 @@ class DisruptionChecker(InvariantChecker):
         vm, fewest = moments[-1].vms.get(name), with_fewest_vms(fleet, moments)
         if vm is None or pool_of(fleet, vm) is None or fleet.absent:
             return None
+        # In a zone that a person has given up, a VM without a power state counts as off: docs/concepts/stateful.md.
+        if is_in_lost_zone(fleet, vm) and self.world.actors.rare.hides_power(name, moments[0].at):
+            moments = [replace(at, proven=at.proven - {name}) for at in moments]
         return Disruption(vm, action, reason, fewest, moments, frozenset(taken))
 
     def _check(self, one: Disruption) -> None:

@@ -89,6 +89,10 @@ class RareStates:
         for one in filter(None, [self._choose() for _ in range(rng.randint(1, 3))]):
             self._power_hidden[one.name.lower()] = self._world.now + rng.uniform(30, 900)
 
+    def hides_power(self, name: str, since: float) -> bool:
+        """Whether a VM was shown without a power state at or after a time."""
+        return self._power_hidden.get(name.lower(), 0.0) > since
+
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation without the power states that Azure does not show now."""
         now = self._world.now
