@@ -36,6 +36,7 @@ from tests.harness.simulation.invariants import disruptions, features
 from tests.harness.simulation.invariants.deletions import SERVING
 from tests.harness.simulation.invariants.disruptions import REPLACED, Disruption
 from tests.harness.simulation.moments import (
+    DEALLOCATED,
     REGULAR_PRICE,
     Moment,
     domain_of,
@@ -206,7 +207,7 @@ class DisruptionChecker(InvariantChecker):
             self.fastest_startup = min(self.fastest_startup, world.now - vms[name].created_at)
             if ref == world.refs[0]:
                 self.images_that_worked.add(image_on(vms[name]))
-        old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase is not Phase.DEALLOCATED)
+        old = (vm for vm in self.members(old_ref(ref)) if vm.life.phase not in DEALLOCATED)
         set_tags = self.tags_of(ref)
         now = Moment(
             at=world.now,

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from providers.base import Document, Instance, InstanceRequest
     from providers.simulated.world.records import InstanceRecord
 
+DEALLOCATED = frozenset({Phase.DEALLOCATED, Phase.START_FAILED})
+"""A VM for whose start Azure had no capacity is still deallocated."""
 REGULAR_PRICE, SPOT_PRICE = 1.0, 0.5
 _UNBILLED = WITHOUT_HOST | {Phase.DEALLOCATING}
 

@@ -22,6 +22,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
 from tests.harness.simulation.invariants.counts import wrong_count
 from tests.harness.simulation.moments import (
+    DEALLOCATED,
     REGULAR_PRICE,
     domain_of,
     is_being_updated,
@@ -52,8 +53,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
-_WITHOUT_HOST = frozenset({Phase.DEALLOCATED, Phase.START_FAILED})
-"""A VM for whose start Azure had no capacity is still deallocated."""
 _REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
 _PACING = frozenset({Prevented.PER_HOUR, Prevented.COOLDOWN})
 _WITHOUT_PLACE = frozenset({Prevented.PROMISE, Prevented.SPREAD, Prevented.PROBING})
@@ -199,7 +198,7 @@ def situation(world: World, fleet: Fleet, now: Moment) -> Situation:
         for name, vm in now.members.items()
         if world.lasting.locked or name in held
         if vm.life.phase is Phase.CREATE_FAILED
-        or (vm.life.phase in _WITHOUT_HOST and vm.eviction_policy == "Deallocate")
+        or (vm.life.phase in DEALLOCATED and vm.eviction_policy == "Deallocate")
     }
     others = {name: vm for name, vm in now.vms.items() if name not in remains}
     return Situation(
@@ -323,7 +322,7 @@ def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
         if name in it.now.roles and pool_of(it.fleet, vm) is pool and "@" not in it.now.roles[name]
     ]
     if (
-        running := {vm.name for vm in warm if vm.life.phase not in _WITHOUT_HOST}
+        running := {vm.name for vm in warm if vm.life.phase not in DEALLOCATED}
         - it.now.broken_warm.keys()
     ):
         yield f"the warm VMs {sorted(running)} are not deallocated"
