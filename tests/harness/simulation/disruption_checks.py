@@ -319,7 +319,12 @@ class DisruptionChecker(InvariantChecker):
         seen, name = self.world.record.sometimes, fleet.ref.name
 
         def wanted(spec: Fleet) -> object:
-            return spec.placement, [(pool.replicas, pool.autoscale) for pool in spec.pools]
+            goes_back = spec.migration is not None and spec.migration.direction is Direction.BACK
+            return (
+                spec.placement,
+                goes_back,
+                [(pool.replicas, pool.autoscale) for pool in spec.pools],
+            )
 
         is_edited = any(wanted(spec) != wanted(first) for spec in self.world.specs_of(fleet.ref))
         has_broken_vms = (self._broke | self._changed_by_others) - self.lost_vms(fleet, now)
