@@ -55,6 +55,7 @@ class RareStates:
         self._world = world
         self._commit = commit
         self._power_hidden: dict[str, float] = {}
+        self._shown_without_power: dict[str, float] = {}
         self._lost_tags: dict[_Identity, Mapping[str, str]] = {}
         self._switched_off: set[_Identity] = set()
         self._own = 0
@@ -91,7 +92,8 @@ class RareStates:
 
     def hides_power(self, name: str, since: float) -> bool:
         """Whether a VM was shown without a power state at or after a time."""
-        return self._power_hidden.get(name.lower(), 0.0) > since
+        shown_at = self._shown_without_power.get(name.lower())
+        return shown_at is not None and shown_at >= since
 
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation without the power states that Azure does not show now."""
@@ -99,6 +101,8 @@ class RareStates:
         hidden = {name for name, until in self._power_hidden.items() if until > now}
         if not hidden or not self._world.faults_enabled:
             return seen
+        listed = {one.name.lower() for one in seen.instances}
+        self._shown_without_power |= dict.fromkeys(hidden & listed, now)
         shown = (
             replace(one, power_state=PowerState.UNKNOWN) if one.name.lower() in hidden else one
             for one in seen.instances
