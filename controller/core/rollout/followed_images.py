@@ -13,7 +13,6 @@ from controller.core.model.tags import IMAGES, created_from
 from controller.core.rollout import edits, failures, image_history, members, versions, wave_turn
 from controller.core.rollout.image_history import Entry, Result, order
 from controller.core.rollout.progress import IMAGE_VERSION, Progress, State, read_progress
-from controller.core.scaling.kept_workers import is_switched_off
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -318,8 +317,9 @@ def _is_settled(context: PlanningContext, pool: Pool, progress: Progress) -> boo
     serving = (vm for vm in members.active(context, pool) if members.is_healthy(context, vm))
     if progress.state is State.IDLE and any(serving):
         return True
-    is_waiting = is_switched_off(context, pool) or wave_turn.is_waiting(context, progress)
-    return members.has_no_place(context, pool, progress) and not is_waiting
+    return not (
+        wave_turn.can_try(context, pool, progress) or wave_turn.is_waiting(context, progress)
+    )
 
 
 def _trimmed(

@@ -112,6 +112,17 @@ def has_no_place(context: PlanningContext, pool: Pool, progress: Progress) -> bo
     migration = context.fleet.migration
     is_growing = migration is not None and migration.direction is Direction.FORWARD
     wanted = pool.wanted.total if is_growing else pool.wanted.desired
+    return _needs_no_vm(context, pool, progress, wanted)
+
+
+def waits_for_migration(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a pool has no place for a VM only because its migration is paused or goes back."""
+    if context.fleet.migration is None or not has_no_place(context, pool, progress):
+        return False
+    return not _needs_no_vm(context, pool, progress, pool.wanted.total)
+
+
+def _needs_no_vm(context: PlanningContext, pool: Pool, progress: Progress, wanted: int) -> bool:
     is_full = are_all_adopted(context, pool) and len(active(context, pool)) >= wanted
     return not wanted or (is_full and not outdated(context, pool, progress))
 

@@ -21,6 +21,7 @@ from controller.core.model.tags import IMAGES, REPLICAS, ROLLOUT, WARM, WAVE
 from controller.core.rollout import image_history, versions
 from controller.core.rollout.progress import State, key_of_pool, parse_progress
 from controller.core.rollout.wave_record import parse_record
+from controller.spec.values import Direction
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -39,6 +40,7 @@ _NAMED = 3
 _FAILED, _UNREAD = "failed", "cannot be read"
 _FROZEN, _SUSPENDED = "frozen", "suspended"
 _ROLLING, _WAITING = "rolling out", "not started"
+_NOT_MIGRATING = "its migration is paused or goes back"
 _DEALLOCATED = "no VM runs to try it"
 _UNUSED = "no VM runs to try it, and no schedule starts one"
 """Only load or a person can start such a fleet. It matches its spec, so the fleets that wait for it are the stalled ones."""
@@ -49,6 +51,7 @@ _ORDER = (
     _UNREAD,
     _FROZEN,
     _SUSPENDED,
+    _NOT_MIGRATING,
     _UNTRIED,
     _UNUSED,
     _DEALLOCATED,
@@ -264,6 +267,8 @@ def _halt(
         return _SUSPENDED
     if fleet.is_frozen:
         return _FROZEN
+    if fleet.migration and fleet.migration.direction is not Direction.FORWARD:
+        return _NOT_MIGRATING
     rolling = {key for key, entry in progress.items() if entry.state is State.ROLLING}
     return "" if is_edited(fleet, progress) else _asleep(fleet, tags, rolling, now)
 

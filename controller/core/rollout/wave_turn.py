@@ -162,13 +162,16 @@ def _earlier(
 def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked | None:
     fleet, now = context.fleet, context.now
     # A frozen fleet must still grow. Without a proven template, it needs its turn for that.
-    pools = (pool for pool in fleet.pools if pool.name in waiting)
+    pools = [pool for pool in fleet.pools if pool.name in waiting]
     if fleet.is_frozen and all(_has_proven(context, pool, waiting[pool.name]) for pool in pools):
         return Blocked(Prevented.WAVE, "it starts when its spec is accepted")
     if all(one.pause for one in waiting.values()):
         return Blocked(Prevented.PAUSED, "it is paused")
     if all(is_switched_off(context, one) for one in fleet.pools if one.name in waiting):
         return Blocked(Prevented.WAVE, "it starts when its deallocated VMs run again")
+    is_put_off = any(members.waits_for_migration(context, one, waiting[one.name]) for one in pools)
+    if is_put_off and all(members.has_no_place(context, one, waiting[one.name]) for one in pools):
+        return Blocked(Prevented.WAVE, "it starts when its migration goes forward")
     for process in (Process.DRIFT, Process.CREATE, Process.DELETE):
         if suspended := suspension.block(fleet, process, now):
             return suspended
@@ -197,8 +200,11 @@ def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> boo
 
 
 def can_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a pool has a place for a VM with the template of its spec, now or when its VMs run again."""
-    return is_switched_off(context, pool) or not members.has_no_place(context, pool, progress)
+    """Whether a pool has a place for a VM with the template of its spec, now or when its VMs run again or its migration goes on."""
+    is_put_off = is_switched_off(context, pool) or members.waits_for_migration(
+        context, pool, progress
+    )
+    return is_put_off or not members.has_no_place(context, pool, progress)
 
 
 def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, Progress]) -> str:
