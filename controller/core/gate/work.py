@@ -60,10 +60,12 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     started = Counter(pool.name for vm in draft.started if (pool := context.pool_of(vm)))
     # Room that is being made ends the lack by itself.
     uncreated = Counter[str]() if draft.giving_way else wanted - sizes - started
+    in_place = _in_place(context, draft)
     lasting = {
         member.name
-        for member in _wanted_but_missing(context, draft)
-        if _is_lasting(context, member, uncreated)
+        for member in in_place
+        if context.serving[member.name] is not Answer.YES
+        and _is_lasting(context, member, uncreated)
     }
     return replace(
         ledger,
@@ -72,7 +74,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
-        lasting=_count(context, lasting),
+        lasting=_count(context, lasting, [vm for vm in in_place if serving[vm.name] is Answer.YES]),
         uncreated=uncreated,
         on_trial=dict(_on_trial(context)),
         try_place=partial(promised_places.obstacle_to_deletion, context),
@@ -145,26 +147,32 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         yield from draft.awaited_in
 
 
-def _count(context: PlanningContext, names: Collection[str]) -> Counter[tuple[str | None, Answer]]:
-    """Count VMs by pool or fleet and by whether they may serve."""
-    return Counter(
-        (pool, context.serving[name]) for name in names for pool in (context.pools[name].name, None)
-    )
+def _count(
+    context: PlanningContext, lasting: Collection[str], serving: Collection[Member]
+) -> Counter[tuple[str | None, Answer]]:
+    """Count the lasting VMs by pool or fleet and by whether they may serve. A pool misses only as many as it lacks."""
+    filled = Counter(context.pools[vm.name].name for vm in serving)
+    found: Counter[tuple[str | None, Answer]] = Counter()
+    for name in sorted(lasting, key=lambda name: context.serving[name] is not Answer.NO):
+        pool = context.pools[name]
+        if filled[pool.name] < pool.count:
+            filled[pool.name] += 1
+            found.update((key, context.serving[name]) for key in (pool.name, None))
+    return found
 
 
-def _wanted_but_missing(context: PlanningContext, draft: PlanDraft) -> list[Member]:
-    """Return the VMs that may not serve. A substitute is not one of the wanted VMs, so the floor is no lower without it."""
-    missing = [vm for vm in draft.remaining if context.serving[vm.name] is not Answer.YES]
-    counted = [vm for vm in draft.remaining if vm.name not in context.lost] if missing else []
-    replacing = context.decisions.replacing
-    # If its pool has grown since, a leftover substitute has a place of its own.
+def _in_place(context: PlanningContext, draft: PlanDraft) -> list[Member]:
+    """Return the VMs with a place of their own. A substitute has none, so the floor is no lower without it."""
+    counted = [vm for vm in draft.remaining if vm.name not in context.lost]
+    replacing, surplus = context.decisions.replacing, context.surplus()
+    # If its pool has grown since, a leftover substitute has one.
     doubles = (
         name
         for name, stays in substitutes.find_doubles(context, counted).items()
-        if stays in replacing or context.surplus()[context.pools[name].name] > 0
+        if stays in replacing or surplus[context.pools[name].name] > 0
     )
     additional = {*replacing, *doubles}
-    return [vm for vm in missing if vm.name not in additional]
+    return [vm for vm in draft.remaining if vm.name not in additional]
 
 
 def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str]) -> bool:

@@ -26,6 +26,7 @@ from providers.simulated.world.scenario import (
     LockFault,
 )
 from tests.features.lifecycle.test_lifecycle_cases_templates import LARGE, resize
+from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, set_health
@@ -712,6 +713,22 @@ def test_surge_passes_to_a_later_step(*, is_leftover: bool) -> None:
     web.converge()
     assert web.names("delete")[0] == front[0]
     assert sorted(web.names("delete")[1:]) == back
+
+
+def test_surplus_vms_lower_no_floor() -> None:
+    """A replacement waits for a new VM of another pool, although its own pool has surplus VMs that are off for good."""
+    web = Web(**pools(a=5, b=1), update=quick(maxSurge=1))
+    web.missing = 2
+    asked, *others = (name for name, found in web.vms.items() if found.tags[POOL] == "a")
+    web.hold(*others)
+    for name in others[:2]:
+        web.by_hand(name, PowerOperation.DEALLOCATE)
+    web.skip(10)
+    web.ask(asked)
+    web.one_pass()
+    web.edit(**pools(a=2, b=2))
+    web.until(lambda: web.sent("delete"))
+    assert web.serving_by_pool() == {"a": 2, "b": 2, None: 4}
 
 
 def test_silent_vms_in_two_pools() -> None:
