@@ -244,7 +244,7 @@ def _fleet_state(
         return FleetRolloutState(fleet, wave, _UNREAD, None)
     fleet, record = with_pause(fleet, tags), parse_record(tags.get(WAVE), now)
     progress = parse_progress(tag_values.joined(tags, ROLLOUT))
-    why, halt = _unfinished(fleet, record, progress), _halt(fleet, tags, progress, now)
+    why, halt = _unfinished(fleet, record, progress), _halt(fleet, tags, record, progress, now)
     # Only its next pass shows whether the VMs of a fleet that has just got ``update``, or lost its tags, have their template.
     is_unrecorded = any(
         pool.count and key_of_pool(pool.name) not in progress for pool in fleet.pools
@@ -261,13 +261,18 @@ def _fleet_state(
 
 
 def _halt(
-    fleet: Fleet, tags: Mapping[str, str], progress: Mapping[str, Progress], now: datetime
+    fleet: Fleet,
+    tags: Mapping[str, str],
+    record: Record | None,
+    progress: Mapping[str, Progress],
+    now: datetime,
 ) -> str:
     if fleet.suspended:
         return _SUSPENDED
     if fleet.is_frozen:
         return _FROZEN
-    if fleet.migration and fleet.migration.direction is not Direction.FORWARD:
+    is_stopped = fleet.migration and fleet.migration.direction is not Direction.FORWARD
+    if is_stopped and record and record.awaits_migration:
         return _NOT_MIGRATING
     rolling = {key for key, entry in progress.items() if entry.state is State.ROLLING}
     return "" if is_edited(fleet, progress) else _asleep(fleet, tags, rolling, now)

@@ -12,7 +12,7 @@ from controller.core.model import tag_values
 if TYPE_CHECKING:
     from datetime import datetime
 
-_FIELD = re.compile(rf"[ae]\d{{1,8}}|[std]{tag_values.TIME}|r")
+_FIELD = re.compile(rf"[ae]\d{{1,8}}|[std]{tag_values.TIME}|[rm]")
 
 
 class Status(StrEnum):
@@ -36,6 +36,7 @@ class Record:
         queued_at: Since when it only waits for other fleets to finish. This decides which is next.
         done_at: When its last rollout ended.
         is_rolling: It replaces VMs, although another pool may wait.
+        awaits_migration: A rollout has no place for a VM until the migration goes forward.
     """
 
     status: Status
@@ -45,6 +46,7 @@ class Record:
     queued_at: datetime | None = None
     done_at: datetime | None = None
     is_rolling: bool = False
+    awaits_migration: bool = False
 
     @property
     def text(self) -> str:
@@ -60,6 +62,7 @@ class Record:
                 if moment
             ),
             "r" * self.is_rolling,
+            "m" * self.awaits_migration,
         )
         return ";".join(filter(None, fields))
 
@@ -74,4 +77,6 @@ def parse_record(value: str | None, now: datetime) -> Record | None:
         tag_values.not_later(tag_values.parse_time(found.get(letter)), now) for letter in "std"
     )
     admitted, edit = (int(found.get(letter, 0)) for letter in "ae")
-    return Record(Status(status), admitted, edit, since, queued_at, done_at, "r" in found)
+    return Record(
+        Status(status), admitted, edit, since, queued_at, done_at, "r" in found, "m" in found
+    )

@@ -240,7 +240,16 @@ def new_tag_value(context: PlanningContext, turn: Turn, progress: Mapping[str, P
         since=record.since if status is record.status else minute,
         done_at=minute if has_ended else record.done_at,
         is_rolling=is_rolling,
+        awaits_migration=_awaits_migration(context, progress),
     ).text
+
+
+def _awaits_migration(context: PlanningContext, progress: Mapping[str, Progress]) -> bool:
+    return any(
+        members.waits_for_migration(context, pool, one)
+        for pool in context.fleet.pools
+        if (one := progress.get(pool.name)) and one.state is State.ROLLING
+    )
 
 
 def _has_admitted(context: PlanningContext, record: Record) -> bool:

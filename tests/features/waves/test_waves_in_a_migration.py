@@ -53,6 +53,7 @@ def test_back_during_the_trial() -> None:
     world.converge("dev")
     world.run(8)
     assert (world.images("dev"), world.images("prod")) == ([], [OLD])
+    assert "its migration is paused or goes back" in world.waits("prod")
     world.edit("dev", replicas=0)
     world.converge()
     assert world.images("prod") == [NEW]
@@ -76,6 +77,23 @@ def test_followed_image() -> None:
     world.skip(2)
     world.run(10)
     assert world.images("prod") == before
+    assert "its migration is paused or goes back" in world.waits("prod")
     world.edit("dev", migration="Forward")
     world.until(lambda: "30.0.1" in world.images("prod"))
     assert world.images("dev") == ["30.0.1"]
+
+
+def test_paused_fleet_with_a_vm_rolls_on() -> None:
+    """The next wave gets its turn without a person, so a broken VM that its rollout will replace does not stall it."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    world = _migrating("Forward", replicas=4, repair=repair)
+    world.region.make_unhealthy("prod-000003")
+    world.until(lambda: any(work.needs_person for work in world.reports["prod"].plan.disruptions))
+    world.edit("dev", migration="Paused", update=quick(10))
+    world.edit("dev", "prod", template=template(NEW))
+    drain = {"hooks": ["runner"], "timeoutMinutes": 30}
+    world.edit("prod", replicas=3, scaleIn={"idleFirst": "jobs"}, drain=drain)
+    world.run(8)
+    conditions = world.reports["prod"].status.conditions
+    assert {one.type: one.status for one in conditions}["Stalled"] == "False"
+    assert "rolling out: dev" in world.waits("prod")
