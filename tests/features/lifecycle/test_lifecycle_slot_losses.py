@@ -326,7 +326,7 @@ def test_unseen_stop_outlasts_a_lost_zone(other_zone: str, *, arrives: bool) -> 
 
 
 @pytest.mark.parametrize("action", [ActionName.REPLACE, ActionName.DRAIN])
-def test_commands_keep_no_vm_in_a_lost_zone(action: ActionName) -> None:
+def test_commands_name_the_lost_zone(action: ActionName) -> None:
     """A command that would end another replacement says that the spec still asks for this one."""
     web = SlotFleet(drain={"timeoutMinutes": 5})
     name = web.slots["2"].name

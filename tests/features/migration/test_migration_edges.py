@@ -206,7 +206,7 @@ def test_way_back_during_a_move_without_quota(left: dict[str, int]) -> None:
     assert (fleet.lowest, len(fleet.old_serving), fleet.vms) == (3, 3, {})
 
 
-def test_way_back_does_not_end_before_a_removed_pool() -> None:
+def test_way_back_needs_a_removed_pool() -> None:
     """The VM of a removed pool stays while the old one is unhealthy and the new pool has no quota."""
     fleet = MigratingFleet(1, **pools(a=1))
     fleet.until(lambda: fleet.vms)
