@@ -303,8 +303,15 @@ def _idle(series: Series, quiet: timedelta) -> set[str]:
 
 def _live(fleet: Fleet, report: PassReport, pool: str) -> tuple[Instance, ...]:
     """Return the members of a pool at the last observation. Drained and unhealthy ones may have jobs, too."""
-    members = report.observed.owned if report.observed else ()
-    return tuple(one.instance for one in members if len(fleet.pools) == 1 or one.pool == pool)
+    observed = report.observed
+    if observed is None:
+        return ()
+    if len(fleet.pools) == 1:
+        return tuple(vm.instance for vm in observed.owned)
+    # A VM of a renamed pool belongs to it before its tag says so.
+    context = observe_context(fleet, observed, report.memory, observed.observed_at)
+    pools = {name: own.name for name, own in context.pools.items()}
+    return tuple(vm.instance for vm in observed.owned if pools.get(vm.name, vm.pool) == pool)
 
 
 def _serving(fleet: Fleet, report: PassReport, pool: str) -> tuple[Instance, ...]:
