@@ -246,6 +246,17 @@ def test_scale_in_in_a_lost_zone() -> None:
     assert web.names("delete") == [surplus.name]
 
 
+def test_surplus_slot_need_not_move() -> None:
+    """A surplus VM whose disks cannot leave a lost zone stalls no fleet while its scale-in waits for a new VM."""
+    web = SlotFleet()
+    surplus = web.slots["3"]
+    without_vm(web)
+    web.edit(replicas=2, identity={"lostZones": [surplus.zone]})
+    web.one_pass()
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.names("delete")) == (None, [surplus.name])
+
+
 def give_up_and_take_back(web: SlotFleet, other_zone: str) -> None:
     """Name the zone of slot 2 as lost for one pass, and go on without that in a new process."""
     lose(web, otherZone=other_zone)
