@@ -150,7 +150,10 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 def _count(
     context: PlanningContext, lasting: Collection[str], serving: Collection[Member]
 ) -> Counter[tuple[str | None, Answer]]:
-    """Count the lasting VMs by pool or fleet and by whether they may serve. A pool misses only as many as it lacks."""
+    """Count the ``lasting`` VMs, which nothing will bring back, by pool or fleet (None) and by whether they may serve.
+
+    Each lowers the floor, so a pool counts only as many as it lacks beside the ``serving`` ones. Those that are down count first.
+    """
     filled = Counter(context.pools[vm.name].name for vm in serving)
     found: Counter[tuple[str | None, Answer]] = Counter()
     for name in sorted(lasting, key=lambda name: context.serving[name] is not Answer.NO):
@@ -165,7 +168,7 @@ def _in_place(context: PlanningContext, draft: PlanDraft) -> list[Member]:
     """Return the VMs with a place of their own. A substitute has none, so the floor is no lower without it."""
     counted = [vm for vm in draft.remaining if vm.name not in context.lost]
     replacing, surplus = context.decisions.replacing, context.surplus()
-    # If its pool has grown since, a leftover substitute has one.
+    # If its pool has grown since, a leftover substitute has a place.
     doubles = (
         name
         for name, stays in substitutes.find_doubles(context, counted).items()
@@ -214,7 +217,7 @@ def _waiting_for_surge(context: PlanningContext) -> set[str]:
     """
     pending = marking.select(context).pending
     waiting = {one.member.name for one, obstacle in pending if obstacle is NO_SURGE}
-    # So do those that wait for a step which one of them has to complete.
+    # VMs of a later rollout step in the same pool wait behind these.
     stopped = {context.pools[name].name for name in waiting}
     waiting |= {
         one.member.name
