@@ -636,6 +636,11 @@ class Fleet:
         return patterns(self.name, self.naming)
 
     @property
+    def lost_zones(self) -> frozenset[str]:
+        """The zones that ``identity.lostZones`` gives up."""
+        return self.identity.lost_zones if self.identity else frozenset()
+
+    @property
     def grows_after_zone_loss(self) -> bool:
         """Whether the VMs of a failed zone get substitutes in the others."""
         return self.repair is not None and self.repair.grows

@@ -43,8 +43,7 @@ _VOLUNTARY = frozenset(
 
 def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
     """Whether the successor of a VM must keep the promises. A VM that does not work, or whose domain fails, is as good as missing."""
-    identity = context.fleet.identity
-    is_given_up = identity is not None and member.instance.zone in identity.lost_zones
+    is_given_up = member.instance.zone in context.fleet.lost_zones
     if reason not in _VOLUNTARY or is_given_up or kept_promises.is_broken(context, member):
         return False
     pool, domain = _place(context, member)

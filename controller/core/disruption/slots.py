@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
 def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs in ``identity.lostZones``. A person has asked for their replacement, so no outage or window delays it."""
-    identity = context.fleet.identity
-    for member in context.by_phase.active if identity and identity.lost_zones else ():
+    lost = context.fleet.lost_zones
+    for member in context.by_phase.active if lost else ():
         zone = member.instance.zone
-        if identity and zone in identity.lost_zones and not _is_left_to_scale_in(context, member):
+        if zone in lost and not _is_left_to_scale_in(context, member):
             why = f"identity.lostZones names zone {zone}"
             found = Candidate(member, Reason.ASKED, why, is_for_zone=True)
             protected = disruption_blockers.protection(context, member, Action.REPLACE)

@@ -207,8 +207,8 @@ def _running(fleet: Fleet, members: Collection[Member], now: datetime) -> set[st
 
 def _is_given_up(fleet: Fleet, member: Member) -> bool:
     """Whether a VM without a power state is in a zone that the spec calls lost."""
-    found, lost = member.instance, fleet.identity.lost_zones if fleet.identity else frozenset()
-    return found.zone in lost and found.power_state is PowerState.UNKNOWN
+    found = member.instance
+    return found.zone in fleet.lost_zones and found.power_state is PowerState.UNKNOWN
 
 
 def _is_on(found: Instance, now: datetime) -> bool:

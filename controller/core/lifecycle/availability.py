@@ -151,12 +151,8 @@ def _power(_context: PlanningContext, _pool: Pool | None, member: Member) -> _Fi
 
 def _lost_zone(context: PlanningContext, _pool: Pool | None, member: Member) -> _Finding | None:
     """In a zone that a person has given up, a VM without a power state is off."""
-    identity, instance = context.fleet.identity, member.instance
-    if (
-        identity
-        and instance.zone in identity.lost_zones
-        and instance.power_state is PowerState.UNKNOWN
-    ):
+    instance = member.instance
+    if instance.zone in context.fleet.lost_zones and instance.power_state is PowerState.UNKNOWN:
         words = "Azure shows no power state for it, and its zone is in identity.lostZones"
         return _Finding(_Kind.DOWN, AvailabilitySource.AZURE, words)
     return None

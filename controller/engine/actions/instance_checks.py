@@ -131,8 +131,7 @@ def overridden(context: PlanningContext, member: Member, action: Action) -> Iter
 
 def lost_zone(context: PlanningContext, member: Member) -> Iterator[str]:
     """Say that the spec asks for the replacement of a VM, which no command ends."""
-    identity, zone = context.fleet.identity, member.instance.zone
-    if identity and zone in identity.lost_zones:
+    if (zone := member.instance.zone) in context.fleet.lost_zones:
         yield f"{member.name} is still to be replaced, and other work on it waits, while identity.lostZones names zone {zone}."
 
 
