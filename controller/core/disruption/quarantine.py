@@ -15,7 +15,7 @@ from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model import roles, tag_values
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import QUARANTINE
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -105,8 +105,13 @@ def _after_drain(
         work.stage is Stage.RESTING or (work.stage is Stage.DRAINING and only_waits)
     )
     has_begun = record.drained_at is not None and not record.is_provisional
-    if not (has_begun and is_drained):
+    if not (work and has_begun and is_drained):
         return entry
+    # A drain at rest would be reported as waiting for a person.
+    goes_on = Blocked(Prevented.DRAINING, "its quarantine begins", member.name)
+    draft.disruptions[draft.disruptions.index(work)] = replace(
+        work, stage=Stage.DRAINING, waits=goes_on
+    )
     draft.notes.append(f"{member.name} is drained, and its quarantine begins")
     # If no pass was made until its end, there is still time to extend it.
     until = entry.until if entry.until > context.now else context.now + _LATE_START

@@ -101,6 +101,15 @@ def test_hook_comes_first() -> None:
     assert web.names("create", "delete") == []
 
 
+def test_quarantine_needs_no_person() -> None:
+    """No pass between the request and the new VM reports a stall, although the drain ends before the quarantine begins."""
+    web = RunningFleet({"jobs": HookResult.DONE}, drain={"hooks": ["jobs"], "timeoutMinutes": 2})
+    web.missing = 1
+    request_quarantine(web, vm(1), hours=1)
+    web.until(lambda: web.sent("create") or web.stalled or web.last.needs_person, minutes=10)
+    assert web.names("create") == [vm(4)]
+
+
 def test_guard() -> None:
     """The guard rejects the deletion of a VM before the end of its quarantine, and that of a member for this reason."""
     web = quarantined_fleet()
