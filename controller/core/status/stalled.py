@@ -71,6 +71,7 @@ ROLLOUT_STUCK = "RolloutStuck"
 _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
+_FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
 _STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
 """Waits of single VMs that have one, too."""
 
@@ -126,7 +127,7 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
     ]
     if stopped and not keeps_changing(plan):
         yield stopped[0].reason, "; ".join(found.message for found in stopped)
-    yield from _locked_work(plan)
+    yield from _forbidden_work(plan)
 
 
 def _may_be_cleared(blocked: Blocked, plan: Plan, *, continues: bool) -> bool:
@@ -154,12 +155,12 @@ def _deletes_later(plan: Plan) -> bool:
     )
 
 
-def _locked_work(plan: Plan) -> Iterator[tuple[str, str]]:
-    """Unlike a pause, a lock is not meant for the work that it stops, so its owner has to be asked."""
+def _forbidden_work(plan: Plan) -> Iterator[tuple[str, str]]:
+    """Unlike a pause, a lock or ``replace: Never`` is not meant for the work that it stops, so its owner has to be asked."""
     left = [work for work in plan.disruptions if work.is_outstanding]
-    locks = [work.waits for work in left if work.waits and work.waits.reason is Prevented.LOCKED]
-    if left and len(locks) == len(left) and not (is_moving(plan) or plan.continues_at):
-        yield Prevented.LOCKED.value, f"{left[0].instance}: {locks[0].detail}"
+    waits = [work.waits for work in left if work.waits and work.waits.reason in _FORBIDDING]
+    if left and len(waits) == len(left) and not (is_moving(plan) or plan.continues_at):
+        yield waits[0].reason.value, f"{left[0].instance}: {waits[0].detail}"
 
 
 def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:

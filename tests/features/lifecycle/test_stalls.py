@@ -293,3 +293,12 @@ def test_attempts_are_no_progress(work: str, outcome: CreationOutcome) -> None:
     web.scenario(creations=())
     web.converge()
     assert web.stalled is None
+
+
+def test_lock_does_not_hide_forbidden_replacement() -> None:
+    """An edit that `replace: Never` forbids stalls the fleet, also if a lock keeps the rollout from all VMs."""
+    web = RunningFleet(replicas=1, update=quick(0, replace="Never"))
+    web.lock(vm(1))
+    web.edit(NEW)
+    web.run(5)
+    assert web.stalled == "NeedsReplacement"
