@@ -157,11 +157,6 @@ class DisruptionChecker(InvariantChecker):
 
     # ---- the true state
 
-    def tags_of(self, ref: ScaleSetRef) -> Mapping[str, str]:
-        """Return the tags of a scale set."""
-        found = self.world.region.world.sets.get(ref.id.lower())
-        return found.tags if found else {}
-
     def disruption_records_of(
         self, ref: ScaleSetRef, of: Mapping[str, str] | None = None
     ) -> dict[str, DisruptionRecord]:

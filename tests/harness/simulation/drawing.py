@@ -126,6 +126,13 @@ _EVENTS_OF = {
     "turns": {Event.MIGRATION_TURNED: (1.0, 0.5, 0.2)},
     "fallback": {Event.NO_METRIC: (1.0,)},
     "skips_image": {Event.GOOD_IMAGE: (1.0,), Event.IMAGE_SKIPPED: (1.0,)},
+    "tags": {Event.TAGS_EDITED: (0.8, 0.2)},
+    "never_replaces": {Event.GOOD_DATA: (0.4,), Event.BAD_DATA: (0.2,)},
+    "stays_regular": {Event.NO_SPOT: (1.0,)},
+    "retains": {Event.REMOVAL: (1.0, 0.3)},
+    "quarantines": {Event.QUARANTINE: (1.0, 0.3), Event.QUARANTINE_CANCELLED: (0.4,)},
+    "reimages": {Event.REIMAGE: (1.0, 0.3)},
+    "pause_tags": {Event.PAUSE_TAG: (1.0, 0.4)},
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }
@@ -255,7 +262,8 @@ def _with_features(rng: random.Random, options: Options) -> Options:
     traits = draw_traits(options.seed, rng, wanted, size, accepts)
     if traits.update:
         more: Block = {"windows": _windows(rng, options.closed)} if options.closed else {}
-        more |= {"expireAfterDays": 30} if Event.OLD_AGE in events else {}
+        expires = Event.OLD_AGE in events and not traits.never_replaces
+        more |= {"expireAfterDays": 30} if expires else {}
         traits = replace(traits, update=traits.update | more)
     # The emulator does not know an old set that is put into its region directly.
     traits = traits.without(["migration"] * options.arm + ["waves"] * options.second_team)

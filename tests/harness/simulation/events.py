@@ -12,11 +12,15 @@ from controller.core.autoscale import overrides
 from controller.core.disruption import disruption_records, power
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import Override
+from controller.core.model.interventions import PAUSED, Intervention
 from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
 from controller.core.model.spot_notices import NoticeType
 from controller.core.plan import observe_context
 from controller.core.rollout import advance, control, versions
+from controller.engine.actions import quarantine
+from controller.engine.actions.requests import ActionError, ActionRequest, Person
+from controller.engine.actions.table import ActionName
 from controller.spec.values import Action, Process
 from providers.base import PowerOperation, Priority
 from providers.errors import ProviderError
@@ -102,6 +106,8 @@ class Events:
             Event.ZONE_GIVEN_UP: self._toggle_lost_zone,
             Event.MIGRATION_TURNED: self._turn_migration,
             Event.IMAGE_SKIPPED: self._skip_image,
+            Event.TAGS_EDITED: self._edit_tags,
+            Event.REMOVAL: self._toggle_removal,
             Event.NO_METRIC: self._silence_metric,
             Event.UNHEALTHY_VM: self._make_unhealthy,
             Event.UNHEALTHY_ZONE: self._make_zone_unhealthy,
@@ -120,6 +126,10 @@ class Events:
             Event.REPLACE: partial(self.request, Action.REPLACE),
             Event.RESTART: partial(self.request, Action.RESTART),
             Event.REDEPLOY: partial(self.request, Action.REDEPLOY),
+            Event.REIMAGE: partial(self.request, Action.REIMAGE),
+            Event.QUARANTINE: partial(self._quarantine, cancels=False),
+            Event.QUARANTINE_CANCELLED: partial(self._quarantine, cancels=True),
+            Event.PAUSE_TAG: self._toggle_pause_tag,
             Event.REPLACE_CANCELLED: self._cancel_replacement,
             Event.COMMANDS_UNDONE: self.undo_commands,
             Event.PAUSE: partial(command, control.Command.PAUSE),
@@ -276,6 +286,14 @@ class Events:
         skipped = self._world.desired[ref.name].skipped
         self._skipped.add(self.latest_image)
         return self._commit(ref, skipped=(*skipped, self.latest_image))
+
+    def _edit_tags(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        return self._world.actors.commit_spec(replace(desired, tag_value=f"{desired.tag_value}+"))
+
+    def _toggle_removal(self, ref: ScaleSetRef) -> bool:
+        desired = self._world.desired[ref.name]
+        return self._world.actors.commit_spec(replace(desired, absent=not desired.absent))
 
     def _toggle_lost_zone(self, ref: ScaleSetRef) -> bool:
         """Give up a zone, which may still work, or take that back."""
@@ -435,6 +453,40 @@ class Events:
         self._write(ref, tags.LEAVING, disruption_records.format_records(left))
         return True
 
+    def _quarantine(self, ref: ScaleSetRef, *, cancels: bool) -> bool:
+        world, context = self._world, self._context(ref)
+        kept = [name for name, role in world.checker.moment(ref).roles.items() if "@" in role]
+        running = self.choose_vm(ref)
+        names = kept if cancels else [running.name] if running else []
+        if not names:
+            return False
+        asked = ActionRequest(
+            action=ActionName.QUARANTINE,
+            person=Person("ops", "token"),
+            instance=self._rng.choice(names),
+            seconds=None if cancels else self._rng.choice([120.0, 600.0, 172_800.0]),
+            cancel=cancels,
+            delete_data_disks=True,
+        )
+        try:
+            written = quarantine.new_tags(asked, context)
+        except ActionError:
+            return False
+        for name, value in written.items():
+            self._write(ref, name, value)
+        if cancels:
+            world.checker.by_people.add(asked.instance)
+        else:
+            world.checker.asked.add((asked.instance, Action.DRAIN))
+        return True
+
+    def _toggle_pause_tag(self, ref: ScaleSetRef) -> None:
+        pause = Intervention(PAUSED, "ops", "an audit", self._world.region.clock.now, "")
+        self._write(ref, tags.PAUSE, "" if self._has_pause_tag(ref) else pause.text)
+
+    def _has_pause_tag(self, ref: ScaleSetRef) -> bool:
+        return tags.PAUSE in self._world.checker.tags_of(ref)
+
     def _stop(self, ref: ScaleSetRef) -> bool:
         world, context = self._world, self._context(ref)
         member = self._member(ref, context)
@@ -504,11 +556,18 @@ class Events:
         stopped = [one for one in world.desired.values() if one.is_paused or one.direction]
         # A version that ``skip`` has rolled back is not tried again, even if that edit is reverted.
         has_skipped = self.latest_image in self._skipped
-        if stopped or has_skipped or world.workload.silent_since < inf:
+        if (
+            stopped
+            or has_skipped
+            or Event.PAUSE_TAG in self.happened
+            or world.workload.silent_since < inf
+        ):
             await pass_time(self._rng.choice(_INTERRUPTION_SECONDS))
         world.workload.silent_since = inf
         for desired in stopped:
             world.actors.commit_spec(replace(desired, is_paused=False, direction=""))
+        for ref in filter(self._has_pause_tag, world.refs):
+            self._toggle_pause_tag(ref)
         if has_skipped:
             self._publish(self._next_image())
 

@@ -12,10 +12,10 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.resources import is_disk
 from tests.harness.crash import is_off
 from tests.harness.simulation.change import Change, FleetView
-from tests.harness.simulation.moments import first_name, is_left_behind, version_of
+from tests.harness.simulation.moments import first_name, is_left_behind, roles_of, version_of
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Mapping
 
     from controller.core.status.conditions import ConditionHistory
     from controller.spec.values import Fleet
@@ -117,12 +117,20 @@ class GroundTruth:
             and one.name.lower() not in self.copies
         ]
 
+    def tags_of(self, ref: ScaleSetRef) -> Mapping[str, str]:
+        """Return the tags of a scale set."""
+        found = self.world.region.world.sets.get(ref.id.lower())
+        return found.tags if found else {}
+
     def counts(self, ref: ScaleSetRef) -> tuple[int, int]:
-        """Return how many managed VMs run, and how many exist, without those that are off for good or being deleted.
+        """Return how many managed VMs run, and how many exist, without those that are off for good, quarantined or being deleted.
 
         VMs that restart or are under maintenance count as running, because Azure shows them so.
         """
         active = self.active_members(ref)
+        roles = roles_of(active, self.tags_of(ref))
+        quarantined = {name for name, role in roles.items() if "@" in role and "?" not in role}
+        active = [vm for vm in active if vm.name not in quarantined]
         present = sum(not is_off(one) for one in active)
         return sum(one.life.phase in _SHOWN_RUNNING for one in active), present
 
@@ -204,9 +212,13 @@ class GroundTruth:
             age = successor.created_at - (leftover.created_at or successor.created_at)
             if not is_disk(leftover.id) or age < _DISK_AGE_SECONDS:
                 return False
-        if not self.is_of_this_set(name):
+        if not self.is_of_this_set(name) or self.is_kept_disk(leftover.id):
             return False
         return name in self.created and name not in self._changed_by_others
+
+    def is_kept_disk(self, resource: str) -> bool:
+        """Whether a resource is a data disk with ``deleteOption: Detach``."""
+        return self.world.options.traits.equipment == "kept disk" and "_disk2_" in resource
 
     def is_of_this_set(self, name: str) -> bool:
         """Whether the current scale set has assigned the serial number in this name; it may be a second set of that name."""

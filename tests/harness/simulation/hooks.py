@@ -20,7 +20,10 @@ _SLOW_SECONDS = 100.0
 
 
 class SimulatedHooks:
-    """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and each process's last answer: whether it was done."""
+    """Answers calls. ``drained`` are the VMs that a hook has taken out of service, and each process's last answer: whether it was done.
+
+    ``cleaned_up`` are the VMs whose ``Gone`` hook is done.
+    """
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -28,6 +31,7 @@ class SimulatedHooks:
         self._first_calls: dict[str, float] = {}
         self._closed: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
+        self.cleaned_up: set[str] = set()
 
     def is_closed(self, name: str) -> bool:
         """Whether a hook has closed a VM for new jobs."""
@@ -69,6 +73,8 @@ class SimulatedHooks:
             self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
             self.forget(call.member)
+        elif call.phase is HookPhase.GONE and result is HookResult.DONE:
+            self.cleaned_up.add(call.member)
         world.record.hit(f"hook {call.phase} {result}")
         world.record.line(world.now, "hook", call.phase, call.member, result)
         return result

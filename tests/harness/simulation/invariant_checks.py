@@ -109,6 +109,7 @@ class InvariantChecker(GroundTruth):
             self.world.report("I21", f"{process.name} of {ref.name}: {one}")
         if fleet := self.world.repository.known.get(reported.digest):
             self.world.report_all("I45", counts.schedule_begins_in_time(self.world, fleet, report))
+            self.world.report_all("I45", counts.fallback_applies(self.world, fleet, report))
         self._follow_conditions(process, ref, reported)
         view.pass_ended_at = self.world.now
         deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)

@@ -135,6 +135,7 @@ class People:
                 self._restore_pools(ref)
             needs_template = obstacle in _NEED_NEW_TEMPLATE or self._has_bad_template(ref)
             if needs_template:
+                self._allow_replacements(ref)
                 world.events.correct_template(ref)
             may_need_room = not needs_template or self._rollout_exceeds_limit(ref, obstacle)
             # The corrected template gets its turn only within the hour, and the VMs that the limit refuses are missing now.
@@ -227,6 +228,12 @@ class People:
             traits = replace(before.traits, pools=desired.traits.pools)
             corrected = replace(desired, replicas=before.replicas, traits=traits, has_metrics=True)
             self._world.actors.commit_spec(corrected)
+
+    def _allow_replacements(self, ref: ScaleSetRef) -> None:
+        desired = self._world.desired[ref.name]
+        if desired.traits.never_replaces:
+            traits = desired.traits.without(["never_replaces"])
+            self._world.actors.commit_spec(replace(desired, traits=traits))
 
     def _restore_pools(self, ref: ScaleSetRef) -> None:
         """Put the pools that edits have removed back into the spec, without replicas."""

@@ -72,6 +72,11 @@ _WINDOWS = {
     },
     "osDisk": {"storageAccountType": "StandardSSD_LRS", "sizeGiB": 128},
 }
+_EQUIPMENT: dict[str, Block] = {
+    "disk": {"dataDisks": [{"lun": 0, "sizeGiB": 32}]},
+    "kept disk": {"dataDisks": [{"lun": 0, "sizeGiB": 32, "deleteOption": "Detach"}]},
+    "second NIC": {"nics": [{"subnet": SUBNET, "publicIp": {}}]},
+}
 _HALF_SPOT = {"baseRegular": 1, "regularPercentageAboveBase": 50}
 
 
@@ -143,6 +148,7 @@ class DesiredFleet:
     lost_zone: str = ""
     direction: str = ""
     skipped: tuple[str, ...] = ()
+    tag_value: str = "first"
     has_renamed_pool: bool = False
     has_metrics: bool = True
 
@@ -198,7 +204,8 @@ class DesiredFleet:
             adopt=list(self.adopt),
             adoptionPolicy=traits.replaces_adopted and "Replace",
             deletion="Batch" if self.deletion is DeletionMode.BATCH else "Single",
-            deletionPolicy="Delete",
+            deletionPolicy="Retain" if traits.retains else "Delete",
+            tags={f"label-{number}": self.tag_value for number in range(traits.tags)},
             deletionHoldMinutes=HOLD_MINUTES,
             backup=traits.backup and {"vault": VAULT, "policy": "daily"},
             goneHooks=traits.gone_hooks and ["forget"],
@@ -233,6 +240,7 @@ class DesiredFleet:
             keepFailed=traits.keep_failed and {"members": 1, "hours": 1},
         )
         scale_in = {"idleFirst": "jobs", "quietSeconds": 60} if traits.workers else {}
+        no_return = {"returnToSpot": False} if traits.stays_regular else {}
         update = traits.update or {}
         if update and traits.slots:
             update = {name: value for name, value in update.items() if name != "maxSurge"}
@@ -250,10 +258,12 @@ class DesiredFleet:
             | _given(
                 image=traits.follows_image and _given(follow=True, minAgeDays=0, skip=self.skipped),
                 backendHealth=traits.backend_health,
+                replace=traits.never_replaces and "Never",
+                dataDisks=update and traits.equipment == "disk" and "Discard",
             ),
             "drain": drain,
             "repair": repair,
-            "rebalance": traits.rebalance,
+            "rebalance": traits.rebalance and traits.rebalance | no_return,
             "operations": [
                 {"id": name, "do": do, "members": vms or "all"} for name, do, vms in self.operations
             ],
@@ -315,7 +325,9 @@ class DesiredFleet:
         network = {"subnet": SUBNET, "outbound": "natGateway"}
         storage = "Premium_ZRS" if traits.lost_zones == "Redundant" else "Premium_LRS"
         disk = {"lun": 0, "sizeGiB": 32, "storageAccountType": storage}
-        found = kind.template | _given(
+        found = kind.template | _EQUIPMENT.get(traits.equipment, {})
+        found |= _given(
+            naming=traits.naming and {"vm": "{fleet}-vm-{serial}"},
             dataDisks=traits.slots and traits.slots_keep != "address" and [disk],
             extensions=traits.extension and kind.template is _LINUX and [_EXTENSION],
         )

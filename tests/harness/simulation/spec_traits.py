@@ -46,6 +46,14 @@ class Traits:
         turns: People pause a migration, or go back.
         fallback: The metric of the load fails, and ``fallbackReplicas`` is this many VMs above the usual load.
         skips_image: People add the latest version of a followed image to ``skip``.
+        tags: The number of ``tags``, whose values people edit.
+        never_replaces: ``update.replace`` is ``Never``.
+        stays_regular: ``returnToSpot`` is off.
+        retains: ``state: Absent`` deletes nothing.
+        equipment: What VMs have besides: a key of ``spec_text._EQUIPMENT``.
+        quarantines: People put VMs into quarantine, and may take that back.
+        reimages: People reimage VMs.
+        pause_tags: People pause a fleet with a tag of its scale set.
     """
 
     quorum: str = ""
@@ -100,6 +108,15 @@ class Traits:
     turns: bool = False
     fallback: int | None = None
     skips_image: bool = False
+    naming: bool = False
+    tags: int = 0
+    never_replaces: bool = False
+    stays_regular: bool = False
+    retains: bool = False
+    equipment: str = ""
+    quarantines: bool = False
+    reimages: bool = False
+    pause_tags: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -276,6 +293,15 @@ _DRAWN_APART = {
     "turns": Feature(0.06, _on, ("migration",)),
     "fallback": Feature(0.06, _one_of(0, 1, 2), ("autoscale",)),
     "skips_image": Feature(0.05, _on, ("follows_image",)),
+    "naming": Feature(0.06, _on),
+    "tags": Feature(0.06, _one_of(2, 24, 30, 30)),
+    "never_replaces": Feature(0.06, _on, ("update",)),
+    "stays_regular": Feature(0.05, _on, ("spot", "rebalance")),
+    "retains": Feature(0.06, _on),
+    "equipment": Feature(0.06, _one_of("disk", "kept disk", "second NIC")),
+    "quarantines": Feature(0.06, _on, ("health",)),
+    "reimages": Feature(0.06, _on),
+    "pause_tags": Feature(0.06, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

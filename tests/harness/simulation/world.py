@@ -158,6 +158,7 @@ class World:
         self.may_lack_templates = options.coordination is Coordination.NONE
         self.template_stores: dict[str, MemoryTemplateStore] = {}
         self.faults_enabled = True
+        self.faults_ended_at = float("inf")
         self.finished = asyncio.Event()
         self.holders: dict[Process, str] = {}
         self.desired: dict[str, DesiredFleet] = {}
@@ -436,6 +437,7 @@ class World:
         tasks += [start_task(None, script(self))] if script else []
         await self.until(lambda: False, self.options.seconds)
         self.faults_enabled = False
+        self.faults_ended_at = self.now
         for task in tasks:
             task.cancel()
         for task in tasks:

@@ -1,14 +1,18 @@
-"""Bugs in workers, slots, migrations, cost limits and waves, and towards what others have added."""
+"""Bugs in single features, such as workers, slots and cost limits, and towards what others have added."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from controller.core.autoscale import decide
 from controller.core.cost import affordable
 from controller.core.cost.allowance import Allowance
-from controller.core.disruption import drain
+from controller.core.disruption import drain, outdated
 from controller.core.gate.old_set import OldSetGate
-from controller.core.rollout import wave_turn
+from controller.core.lifecycle import gone_hooks
+from controller.core.model import interventions
+from controller.core.rollout import member_tags, wave_turn
 from controller.core.stateful import documents, scaling
 from controller.engine.execute import scale_set_writes
 from tests.harness.simulation.bugs.bug import Bug, nothing, runs_with
@@ -19,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _attachment, _write_tags = documents._attachment, scale_set_writes._write_tags
-_above_replicas = scaling._above_replicas
+_above_replicas, _minimum = scaling._above_replicas, decide._minimum
 
 
 def _deleted_with_vm(wanted: Any, disk_id: str) -> Any:
@@ -35,6 +39,10 @@ def _lowest_slots(context: Any, pool: Any, members: Any) -> Any:
 async def _write_own_tags(work: Any, scale_set: Any, wanted: Mapping[str, str]) -> Any:
     own = {name: value for name, value in wanted.items() if name.startswith("evenkeel")}
     return await _write_tags(work, scale_set, own)
+
+
+def _without_fallback(rules: Any, *others: Any) -> Any:
+    return _minimum(replace(rules, fallback_replicas=None), *others)
 
 
 _NO_COST_LIMIT = (
@@ -85,6 +93,39 @@ BUGS: Mapping[str, Bug] = {
         ((scale_set_writes, "_write_tags", _write_own_tags),),
         runs_with(Event.GOOD_IMAGE, Event.NEIGHBOUR),
         breaks=("I44",),
+    ),
+    "fallback-ignored": Bug(
+        "a pool keeps its count while its metric is missing",
+        ((decide, "_minimum", _without_fallback),),
+        runs_with(having="fallback = 2"),
+        breaks=("I45",),
+    ),
+    "gone-hooks-skipped": Bug(
+        "no hook is told that a VM is gone",
+        ((gone_hooks, "missing_names", lambda *_: frozenset()),),
+        runs_with(Event.GOOD_IMAGE, having="gone_hooks"),
+        breaks=("I40",),
+    ),
+    "replace-never-ignored": Bug(
+        "a rollout replaces VMs although the spec forbids that",
+        ((outdated, "_NEVER", None), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, having="never_replaces"),
+        breaks=("I28",),
+    ),
+    "tags-not-applied": Bug(
+        "running VMs keep their tags after an edit",
+        ((member_tags, "differing_tags", lambda *_: {}),),
+        runs_with(Event.OPERATION, having="'tags = "),
+        breaks=("I35",),
+    ),
+    "pause-tag-ignored": Bug(
+        "only the spec pauses a fleet",
+        (
+            (interventions, "_pause_in", nothing),
+            (interventions, "without_ended", lambda _, tags: tags),
+        ),
+        runs_with(Event.GOOD_IMAGE, having="pause_tags"),
+        breaks=("I4",),
     ),
     "old-vms-go-first": Bug(
         "a migration switches old VMs off before new ones serve",

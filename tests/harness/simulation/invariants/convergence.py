@@ -121,6 +121,16 @@ def backups_match_vms(truth: GroundTruth) -> Iterator[str]:
         yield f"{gone} are deleted, and their backups are not stopped"
 
 
+def deleted_vms_are_cleaned_up(truth: GroundTruth) -> Iterator[str]:
+    """I40: ``goneHooks`` are done for each VM that we have deleted, unless their record or the field was lost."""
+    world = truth.world
+    has_hooks = all(spec.gone_hooks for ref in world.refs for spec in world.specs_of(ref))
+    if has_hooks and not world.checker.wiped:
+        existing = {vm.name for vm in world.region.world.vms}
+        if left := truth.deleted_by.keys() - existing - world.hooks.cleaned_up:
+            yield f"no hook was told that {sorted(left)} are gone"
+
+
 def no_orphans(truth: GroundTruth) -> Iterator[str]:
     """I22: no marked resources of our deleted VMs are left."""
     truth.world.region.world.run_due_events()

@@ -29,6 +29,7 @@ _LEAD_MINUTES = 20
 """VMs are created or started at most this long before they must serve, unless one has taken longer."""
 _ASSUMED_STARTUP_MINUTES = 10
 _SHORTEST_OFF_MINUTES = 30
+_FALLBACK_SECONDS = 480.0
 _DAY = 86_400.0
 
 
@@ -174,6 +175,16 @@ def schedule_begins_in_time(world: World, fleet: Fleet, report: PassReport) -> I
             needed = max((found.min_replicas for found in pool.autoscale.schedules), default=0)
             if decision.count < needed:
                 yield f"pool {pool.name!r} has the count {decision.count}, too late for {needed} VMs at readyAt"
+
+
+def fallback_applies(world: World, fleet: Fleet, report: PassReport) -> Iterator[str]:
+    """I45: a pool has at least its ``fallbackReplicas`` while its metric is missing. A new process gives the metric some minutes."""
+    is_settled = world.now > world.faults_ended_at + _FALLBACK_SECONDS
+    for pool in fleet.pools if is_settled else ():
+        decision, rules = report.decisions.get(pool.name), pool.autoscale
+        is_short = decision and rules and decision.count < (rules.fallback_replicas or 0)
+        if is_short and _lacks_metric(world, fleet, pool, world.checker.moment(fleet.ref)):
+            yield f"pool {pool.name!r} lacks its metric, and has the count {decision.count}"
 
 
 def _count(pool: Pool, moment: Moment) -> int | None:

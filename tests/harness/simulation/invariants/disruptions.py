@@ -15,6 +15,7 @@ from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
 from controller.spec.values import Action
 from providers.base import Priority
+from providers.documents import mapping_in
 from providers.simulated.world.backend_pools import pools_of
 from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
@@ -195,10 +196,11 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         if one.action is Action.DRAIN
         else {one.action}
     )
-    is_voter = one.fleet.quorum and one.fleet.update.max_unavailable is None
+    storage = (mapping_in(part.template.document, "storageProfile") for part in one.fleet.pools)
+    is_stateful = one.fleet.quorum or any(profile.get("dataDisks") for profile in storage)
     # A lock would keep a substitute for good, so VMs are restarted without one: docs/concepts/disruptions.md.
     is_locked = deletion_lock(one.fleet.ref.id, truth.world.region.world.own_locks) is not None
-    is_alone = is_voter or (is_locked and one.fleet.update.max_unavailable is None)
+    is_alone = (is_stateful or is_locked) and one.fleet.update.max_unavailable is None
     has_substitute = actions == {Action.REPLACE} or (one.reason in SCHEDULED and not is_alone)
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
@@ -516,5 +518,6 @@ CHECKS = (
     ("I10", features.highest_slots_are_emptied),
     ("I4", features.kept_vms_stay),
     ("I28", features.adopted_vms_stay),
+    ("I28", features.replacements_are_allowed),
     ("I14", features.protected_vms_stay),
 )

@@ -80,6 +80,23 @@ def adopted_vms_stay(truth: DisruptionChecker, one: Disruption) -> Iterator[str]
             yield f"{one}: it is adopted"
 
 
+def replacements_are_allowed(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
+    """I28: no VM is replaced for its template with ``replace: Never``, or for its priority without ``returnToSpot``."""
+    fleet, is_deleted = one.fleet, one.action is Action.REPLACE
+    if is_deleted and one.reason == "Drifted" and fleet.update.replace == "Never":
+        yield f"{one}: update.replace is Never"
+    if one.reason == "SpotReturn" and not (fleet.rebalance and fleet.rebalance.return_to_spot):
+        yield f"{one}: returnToSpot is off"
+
+
+def pause_tag_is_respected(
+    _truth: DisruptionChecker, change: Change, _fleet: Fleet, moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I4: no VM is changed by a pass that began while a tag paused its fleet."""
+    if change.verb != "putGroup" and all(tags.PAUSE in moment.set_tags for moment in moments):
+        yield f"a tag pauses the fleet, and {change.verb} is sent for {change.names}"
+
+
 def kept_vms_stay(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I4: a VM that keeps its disks is deleted only with its fleet, and no other VM as if it had a role."""
     roles = [moment.roles.get(one.vm.name) for moment in one.moments]
@@ -135,6 +152,14 @@ def new_vm_finds_data(truth: DisruptionChecker, change: Change) -> Iterator[str]
             truth.world.record.hit("slot moved" if found else "slot emptied")
         truth.last_disks[change.ref.name, slot] = disk
         slot_resources.write_file(region, disk, request.name, str(truth.world.now))
+
+
+def kept_disks_stay(
+    truth: DisruptionChecker, change: Change, _fleet: Fleet, _moments: Sequence[Moment]
+) -> Iterator[str]:
+    """I22: a disk with ``deleteOption: Detach`` is neither marked nor deleted."""
+    if change.verb == "sweep" and truth.is_kept_disk(change.names[0]):
+        yield f"the spec keeps {change.names[0]}, and it is swept"
 
 
 def backups_outlast_their_vm(
@@ -383,7 +408,9 @@ def _in_place(moment: Moment, added: set[str]) -> int:
 
 
 CHECKS = (
+    ("I4", pause_tag_is_respected),
     ("I41", slots_keep_their_data),
+    ("I22", kept_disks_stay),
     ("I22", backups_outlast_their_vm),
     ("I27", old_vms_stay_until_replaced),
     ("I27", new_vms_stay_until_replaced),

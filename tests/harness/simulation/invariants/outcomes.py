@@ -307,6 +307,9 @@ def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
     members, progress = it.members_of(pool), it.now.rollout(pool)
     for name in sorted(members.keys() & it.outdated):
         yield f"{name} runs {version_of(members[name])}"
+    for name in sorted(members.keys() - it.world.checker.adopted):
+        if not it.fleet.tags.items() <= members[name].tags.items():
+            yield f"{name} lacks tags of the spec"
     can_be_proven = bool(members.keys() - it.world.checker.adopted)
     if progress and progress.state is State.ROLLING and can_be_proven:
         yield f"the rollout has not ended: {progress.text}"
@@ -390,6 +393,11 @@ def _keeps_unwanted_vm(it: Situation) -> bool:
     return is_asked or bool(kept and it.has_surplus)
 
 
+def _may_not_replace(it: Situation) -> bool:
+    restarted = (_to_restart(it, pool) for pool in it.fleet.pools)
+    return it.fleet.update.replace == "Never" and bool(it.outdated or any(restarted))
+
+
 def _has_strangers(it: Situation) -> bool:
     return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
 
@@ -420,10 +428,12 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
     "OtherController": _has_other_controller,
     "TemplateUnknown": lambda it: it.world.may_lack_templates,
-    "NeedsReplacement": lambda it: Event.REFUSED_DATA in it.world.events.happened,
+    "NeedsReplacement": lambda it: (
+        Event.REFUSED_DATA in it.world.events.happened or _may_not_replace(it)
+    ),
     "CannotDeallocate": lambda it: bool(it.world.checker.adopted),
     "RolledBack": lambda it: it.had_failures or it.was_undone,
-    "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it),
+    "RolloutStuck": lambda it: it.had_failures or _successor_lacks_room(it) or _may_not_replace(it),
     "Wave": lambda it: bool(it.world.ending.situation(it.world.refs[0]).asleep),
     "Paused": lambda it: it.lost_records and bool(it.world.checker.adopted),
     "Held": lambda it: it.lacks_vms or _keeps_unwanted_vm(it),
