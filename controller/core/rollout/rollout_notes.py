@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
+from controller.core.disruption.causes import all_candidates
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.events import EventReason
@@ -352,7 +353,26 @@ def _running(
         return replace(found, waits=_ALL_OFF, held=True)
     if baking := _baking(context, pool, progress):
         return replace(found, waits=baking[0], until=baking[1])
-    return _waiting(found, own, draft)
+    hidden = None if own else _obstacle_behind_rest(context, pool, draft)
+    return (
+        replace(found, waits=hidden.detail, stuck=True) if hidden else _waiting(found, own, draft)
+    )
+
+
+def _obstacle_behind_rest(context: PlanningContext, pool: Pool, draft: PlanDraft) -> Blocked | None:
+    """Return what a person must remove before the rollout can take a VM for which the plan shows only work that has given it up."""
+    resting = {
+        work.instance
+        for work in draft.disruptions
+        if work.pool == pool.name and work.stage is Stage.RESTING and work.needs_person
+    }
+    obstacles = (
+        candidate.obstacle
+        for candidate in all_candidates(context)
+        if candidate.member.name in resting
+        if candidate.reason is Reason.DRIFTED and candidate.needs_person
+    )
+    return next(obstacles, None)
 
 
 def _is_left_without_trial(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

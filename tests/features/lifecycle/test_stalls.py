@@ -302,3 +302,18 @@ def test_lock_does_not_hide_forbidden_replacement() -> None:
     web.edit(NEW)
     web.run(5)
     assert web.stalled == "NeedsReplacement"
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [{"update": quick(0, replace="Never")}, {"template": template(NEW, missing=["customData"])}],
+    ids=["never", "incomplete"],
+)
+def test_forbidden_rollout_hides_no_failed_repair(edit: dict[str, Any]) -> None:
+    """The only VM is broken and repair has given it up. An edit whose rollout may not replace it leaves the fleet stalled."""
+    web = RunningFleet(replicas=1, update=quick(0), repair=RESTART_ONLY)
+    web.region.make_unhealthy(vm(1))
+    web.until(lambda: web.stalled)
+    web.edit(**{"template": template(NEW)} | edit)
+    web.run(20)
+    assert (web.stalled, web.names("create")) == ("RolloutStuck", [])

@@ -70,6 +70,11 @@ class People:
             Event.BLOCK_LOST: self._lose_block,
             Event.METRICS_LOST: self._lose_metrics,
         }
+        self._remedies = {
+            "UnknownMember": self._release_strangers,
+            "CannotDeallocate": self._let_adopted_vms_go,
+            "TemplateUnknown": self._replace_instead_of_reimage,
+        }
 
     # ---- mistakes
 
@@ -121,10 +126,8 @@ class People:
             world.events.undo_commands(ref)
             world.events.remove_protections(ref)
             self._repair_vms(ref)
-            if obstacle == "UnknownMember":
-                self._release_strangers(ref)
-            if obstacle == "CannotDeallocate":
-                self._let_adopted_vms_go(ref)
+            if remedy := self._remedies.get(obstacle):
+                remedy(ref)
             if again and obstacle in _NAME_SILENT_VMS:
                 self._replace_unfinished_vms(ref)
             if again and obstacle:
@@ -312,6 +315,13 @@ class People:
         for name in sorted(unfinished) if is_lost else ():
             if now.at - now.vms[name].created_at > SET_UP_SECONDS:
                 world.events.request(Action.REPLACE, ref, name)
+
+    def _replace_instead_of_reimage(self, ref: ScaleSetRef) -> None:
+        """Replace the VMs that cannot be reimaged without their template, as the message advises."""
+        waiting = self._waiting(ref, Prevented.TEMPLATE_UNKNOWN)
+        for name, record in self._world.checker.disruption_records_of(ref).items():
+            if record.action is Action.REIMAGE and name in waiting:
+                self._world.events.request(Action.REPLACE, ref, name)
 
     def _release_strangers(self, ref: ScaleSetRef) -> None:
         """Say that the VMs which others have created are not to be managed."""
