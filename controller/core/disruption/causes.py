@@ -200,7 +200,9 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         context, one
     )
     if obstacle:
-        one = one.hindered(obstacle, Effect.FORBIDS, needs_person=obstacle.until is None)
+        # The scale-in empties a slot that is no longer wanted.
+        ends = obstacle.until is not None or has_surplus_slot(context.fleet, one.member.instance)
+        one = one.hindered(obstacle, Effect.FORBIDS, needs_person=not ends)
     one = outdated.with_permitted_template(context, one)
     one = slots.unless_unusable(context, one)
     one = one.hindered(_lacking_helper(context, one), Effect.FORBIDS, needs_person=True)

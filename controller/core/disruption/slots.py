@@ -13,7 +13,7 @@ from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
 from controller.core.stateful import inventory
-from controller.core.stateful.names import bound_zone, has_surplus_slot, slot_of, unusable_zone
+from controller.core.stateful.names import bound_zone, slot_of, unusable_zone
 from controller.core.stateful.reads import slot_to_check
 from controller.spec.values import Action
 
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.model.observed import Member
 
 
 def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
@@ -29,18 +28,12 @@ def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
     lost = context.fleet.lost_zones
     for member in context.by_phase.active if lost else ():
         zone = member.instance.zone
-        if zone in lost and not _is_left_to_scale_in(context, member):
+        if zone in lost:
             why = f"identity.lostZones names zone {zone}"
             found = Candidate(member, Reason.ASKED, why, is_for_zone=True)
             protected = disruption_blockers.protection(context, member, Action.REPLACE)
             is_known = context.observed.locks is not None
             yield found.hindered(protected if is_known else None, Effect.FORBIDS)
-
-
-def _is_left_to_scale_in(context: PlanningContext, member: Member) -> bool:
-    """Whether a slot that cannot leave its zone is no longer wanted, so that nobody has to decide about its disks."""
-    fleet, instance = context.fleet, member.instance
-    return has_surplus_slot(fleet, instance) and bound_zone(fleet, instance) is not None
 
 
 def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | None:

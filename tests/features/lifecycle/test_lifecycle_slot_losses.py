@@ -480,3 +480,15 @@ def test_saved_observation_has_the_disks() -> None:
     saved = read_observation(text, "saved.json", [web.fleet])["web"]
     assert plan(web.fleet, saved, seen.memory, now).creates == seen.plan.creates != ()
     assert saved.scale_set.tags[tags.SLOTS] == "1-3:0"
+
+
+def test_surplus_slot_needs_no_successor() -> None:
+    """A request to replace a surplus VM in an excluded zone stalls no fleet while its scale-in waits for a new VM."""
+    web = SlotFleet()
+    surplus = web.slots["3"]
+    without_vm(web)
+    web.ask(surplus.name)
+    web.edit(replicas=2, placement={"zones": ["1", "2", "3"], "exclude": [surplus.zone]})
+    web.one_pass()
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.names("delete")) == (None, [surplus.name])
