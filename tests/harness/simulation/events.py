@@ -9,7 +9,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale import overrides
-from controller.core.disruption import disruption_records, power
+from controller.core.disruption import disruption_records, power, reimage
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import Override
 from controller.core.model.interventions import PAUSED, Intervention
@@ -79,6 +79,7 @@ class Events:
         self._skipped: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
+        self.quarantined: set[str] = set()
         self.undone: dict[str, set[str]] = {}
         self.overrides: dict[tuple[str, str], list[AskedCount]] = {}
         never, command = TemplateOutcome.NEVER_HEALTHY, self._rollout_command
@@ -431,6 +432,8 @@ class Events:
             action is not Action.REPLACE and power.refusal(context, member, action)
         ):
             return False
+        if action is Action.REIMAGE and reimage.obstacle(context, member):
+            return False
         asked = disruption_records.request(
             disruption_records.read_records(context.observed), [member], action
         )
@@ -478,6 +481,7 @@ class Events:
             world.checker.by_people.add(asked.instance)
         else:
             world.checker.asked.add((asked.instance, Action.DRAIN))
+            self.quarantined.add(asked.instance)
         return True
 
     def _toggle_pause_tag(self, ref: ScaleSetRef) -> None:

@@ -64,7 +64,9 @@ def ready_matches_observation(
     )
     condition = reported.condition("Ready")
     ready = condition.status
-    if fleet is None or seen is None or plan is None or fleet.suspended:
+    if fleet is None or seen is None or plan is None:
+        return
+    if fleet.suspended or (seen.scale_set and PAUSE in seen.scale_set.tags):
         return
     if fleet.absent and fleet.deletion_policy != "Delete":
         # Evenkeel stops managing the fleet and keeps its VMs, which is what the spec asks for.
