@@ -12,7 +12,7 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Prevented
 from controller.core.model.steps import Sweep
-from controller.core.model.tags import ADOPTED, LEAVING, REPLACES
+from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, REPLACES
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
@@ -64,9 +64,8 @@ def ready_matches_observation(
     )
     condition = reported.condition("Ready")
     ready = condition.status
-    if fleet is None or seen is None or plan is None:
-        return
-    if fleet.suspended or (seen.scale_set and PAUSE in seen.scale_set.tags):
+    is_paused = seen and seen.scale_set and PAUSE in seen.scale_set.tags
+    if fleet is None or seen is None or plan is None or fleet.suspended or is_paused:
         return
     if fleet.absent and fleet.deletion_policy != "Delete":
         # Evenkeel stops managing the fleet and keeps its VMs, which is what the spec asks for.
