@@ -318,11 +318,13 @@ def earlier_sizes(
     """Return the sizes to store after the deletions of a plan, so that a lower count can still get its moves.
 
     A vacancy needs them because the count may fall before it is filled, or a successor may stay beside its VM and use up
-    the count. So may the substitute of another VM, when a broken one is deleted.
+    the count. So may the substitute of another VM, when one is deleted, lost or quarantined.
     """
     fleet, by_phase = context.fleet, context.by_phase
     stored, found = _stored_sizes(context), Counter[str]()
-    if not (stored or deleted or vacated) or not _has_promise(fleet):
+    if not _has_promise(fleet):
+        return found
+    if not (stored or deleted or vacated or find_doubles(context, by_phase.active)):
         return found
     outside, gone = by_phase.outside if fleet.quorum else (), {vm.name for vm in deleted}
     for pool in fleet.pools[:1] if fleet.quorum else fleet.pools:
@@ -336,7 +338,7 @@ def earlier_sizes(
         after = len(left) - len(find_doubles(context, [vm for vm in own if vm.name not in gone]))
         lacks_places = _without_places(context, left, pool) is not None
         has_vacancy = any(name == part.name for name, _ in vacated for part in group)
-        substitute_fills_gap = after < wanted <= min(before, len(left))
+        substitute_fills_gap = after < wanted <= len(left)
         if has_vacancy or (lacks_places and substitute_fills_gap):
             found[pool.name] = wanted + doubles
         if lacks_places and after <= wanted < before and not is_scale_in_unapproved(context):

@@ -17,6 +17,7 @@ from controller.core.scaling.deletion_check import confirm_victims
 from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
+from providers.base import SingleDelete
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
@@ -67,7 +68,8 @@ def test_whole_quarantine(spec: dict[str, object]) -> None:
 
 def test_left_alone() -> None:
     """No rollout or scale-in touches the VM, and a hold keeps it beyond its time."""
-    web = quarantined_fleet(update=quick(0, maxSurge=3))
+    web = quarantined_fleet(update=quick(0, maxSurge=1))
+    web.ceiling = lambda: 5  # With the spare VM and the one in quarantine.
     web.edit(NEW, replicas=2)
     web.converge()
     web.hold(vm(1))
@@ -234,3 +236,20 @@ def test_request_just_before_a_pool_is_removed() -> None:
     assert guard.check(fleet, fresh, plan, fresh.observed_at) == (
         f"{vm(3)} would be removed with its pool although its quarantine was requested",
     )
+
+
+@pytest.mark.parametrize("minutes", [5, 10])
+@pytest.mark.parametrize("how", ["quarantined", "deleted"])
+def test_substitute_in_gap_keeps_spare_zone(how: str, minutes: int) -> None:
+    """The additional VM of an operation does not stay in place of a VM of another zone that the promise needs."""
+    web = RunningFleet(replicas=2, spare="Zone", update=quick(0, maxSurge=1))
+    web.ceiling = lambda: 5  # With the spare VM and the one in quarantine.
+    web.edit(operations=[{"id": "first", "do": "Restart", "members": "all"}])
+    web.run(minutes)
+    if how == "quarantined":
+        request_quarantine(web, vm(2), hours=48)
+    else:
+        web.by_hand(vm(2), SingleDelete())
+    web.run(30)
+    assert sorted(web.vms[name].zone for name in web.serving) == ["1", "2", "3"]
+    assert (web.last.converged, web.names("delete")) == (True, [vm(4)])
