@@ -72,7 +72,7 @@ _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
 _FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
-_STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
+_STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT, Prevented.NEEDS_REPLACEMENT)
 """Waits of single VMs that have one, too."""
 
 REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value

@@ -317,3 +317,10 @@ def test_forbidden_rollout_hides_no_failed_repair(edit: dict[str, Any]) -> None:
     web.edit(**{"template": template(NEW)} | edit)
     web.run(20)
     assert (web.stalled, web.names("create")) == ("RolloutStuck", [])
+
+
+def test_forbidden_replacement_keeps_its_reason() -> None:
+    """The stall has the reason whose remedy names `update.replace`, in the first pass and in later ones."""
+    web = RunningFleet(replicas=1, update=quick(0, replace="Never"))
+    web.edit(NEW)
+    assert web.stalls_of_single_passes(3) == ["NeedsReplacement"] * 3
