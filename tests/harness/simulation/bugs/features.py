@@ -6,9 +6,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale import decide
+from controller.core.cleanup import owned_by_deleted
 from controller.core.cost import affordable
 from controller.core.cost.allowance import Allowance
-from controller.core.disruption import drain, outdated
+from controller.core.disruption import drain, outdated, rebalance
 from controller.core.gate.old_set import OldSetGate
 from controller.core.lifecycle import gone_hooks
 from controller.core.model import interventions
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
 _attachment, _write_tags = documents._attachment, scale_set_writes._write_tags
 _above_replicas, _minimum = scaling._above_replicas, decide._minimum
+_note_deletions = owned_by_deleted.note_deletions
 
 
 def _deleted_with_vm(wanted: Any, disk_id: str) -> Any:
@@ -43,6 +45,22 @@ async def _write_own_tags(work: Any, scale_set: Any, wanted: Mapping[str, str]) 
 
 def _without_fallback(rules: Any, *others: Any) -> Any:
     return _minimum(replace(rules, fallback_replicas=None), *others)
+
+
+def _note_all_resources(memory: Any, members: Any) -> Any:
+    owning_all = (
+        replace(vm, instance=replace(vm.instance, owned_resources=vm.instance.resources))
+        for vm in members
+    )
+    return _note_deletions(memory, owning_all)
+
+
+def _returning_to_spot(find: Any) -> Any:
+    def with_return(context: Any, *others: Any) -> Any:
+        rules = context.fleet.rebalance and replace(context.fleet.rebalance, return_to_spot=True)
+        return find(replace(context, fleet=replace(context.fleet, rebalance=rules)), *others)
+
+    return with_return
 
 
 _NO_COST_LIMIT = (
@@ -111,6 +129,25 @@ BUGS: Mapping[str, Bug] = {
         ((outdated, "_NEVER", None), NO_GUARD),
         runs_with(Event.GOOD_IMAGE, having="never_replaces"),
         breaks=("I28",),
+    ),
+    "return-to-spot-forced": Bug(
+        "Regular VMs are replaced by Spot VMs although the spec turns that off",
+        (
+            (rebalance, "_regular_surplus", _returning_to_spot(rebalance._regular_surplus)),
+            (rebalance, "_is_surplus", _returning_to_spot(rebalance._is_surplus)),
+            NO_GUARD,
+        ),
+        runs_with(Event.NO_SPOT, having="stays_regular", replicas=3),
+        breaks=("I28",),
+    ),
+    "kept-disks-swept": Bug(
+        "the cleanup ignores the delete options of disks",
+        (
+            (owned_by_deleted, "note_deletions", _note_all_resources),
+            (owned_by_deleted, "after_observation", lambda memory, _: memory),
+        ),
+        runs_with(Event.GOOD_IMAGE, having="kept disk"),
+        breaks=("I22",),
     ),
     "tags-not-applied": Bug(
         "running VMs keep their tags after an edit",
