@@ -68,8 +68,7 @@ def test_whole_quarantine(spec: dict[str, object]) -> None:
 
 def test_left_alone() -> None:
     """No rollout or scale-in touches the VM, and a hold keeps it beyond its time."""
-    web = quarantined_fleet(update=quick(0, maxSurge=1))
-    web.ceiling = lambda: 5  # With the spare VM and the one in quarantine.
+    web = quarantined_fleet(update=quick(0, maxSurge=3))
     web.edit(NEW, replicas=2)
     web.converge()
     web.hold(vm(1))

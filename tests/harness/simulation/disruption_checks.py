@@ -295,15 +295,10 @@ class DisruptionChecker(InvariantChecker):
         self._first_spreads[fleet.ref.name] = fleet, self.moment(fleet.ref)
 
     def lost_vms(self, fleet: Fleet, now: Moment) -> set[str]:
-        """Return the VMs that are gone after an eviction notice or without a request, or that a person has quarantined.
-
-        Their successors go wherever there is room.
-        """
+        """Return the VMs that are gone after an eviction notice, or without a request. Their successors go wherever there is room."""
         noticed = {name for name, _ in self.world.notices.sent}
         lost = noticed | (self.began_to_work.keys() - self.deletions_requested)
-        gone = (
-            (lost - now.vms.keys()) | self._lost_under_reused_name | self.world.events.quarantined
-        )
+        gone = (lost - now.vms.keys()) | self._lost_under_reused_name
         return {name for name in gone if name.startswith(f"{fleet.ref.name}-")}
 
     def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:

@@ -79,7 +79,6 @@ class Events:
         self._skipped: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
-        self.quarantined: set[str] = set()
         self.undone: dict[str, set[str]] = {}
         self.overrides: dict[tuple[str, str], list[AskedCount]] = {}
         never, command = TemplateOutcome.NEVER_HEALTHY, self._rollout_command
@@ -481,7 +480,6 @@ class Events:
             world.checker.by_people.add(asked.instance)
         else:
             world.checker.asked.add((asked.instance, Action.DRAIN))
-            self.quarantined.add(asked.instance)
         return True
 
     def _toggle_pause_tag(self, ref: ScaleSetRef) -> None:
