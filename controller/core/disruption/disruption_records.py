@@ -393,7 +393,7 @@ def with_drains_undone(
     found = {record.key: record for record in records}
     for key in keys:
         record = found.get(key, DisruptionRecord(key, Reason.DRAIN_ENDED))
-        if not (record.has_no_traffic or record.is_by_person):
+        if not record.has_no_traffic:
             found[key] = replace(record, restoring=True)
     return tuple(found.values())
 

@@ -104,6 +104,21 @@ def test_request_outlasts_the_tags(*, is_drained: bool) -> None:
     lose_tags(web)
     web.until(lambda: web.last.converged and web.sent("create"), 15)
     assert (quarantined(web), web.serving) == ([vm(1)], {vm(2), vm(3), vm(4)})
+    assert web.kinds(vm(1)) == ["drain"]
+
+
+def test_lost_drain_of_waiting_quarantine() -> None:
+    """A quarantine is requested again after a loss of the tags. If the fleet needs the VM by then, it gets its traffic back."""
+    web = RunningFleet(replicas=2)
+    web.missing = 1
+    request_quarantine(web, vm(1), hours=48)
+    web.one_pass()
+    assert web.serving == {vm(2)}
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.skip(5)
+    lose_tags(web)
+    web.run(10)
+    assert web.serving == {vm(1)}
 
 
 def test_scale_set_decides() -> None:
