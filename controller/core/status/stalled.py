@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from datetime import datetime
 
+    from controller.core.model.disruptions import PoolRollout
     from controller.core.model.reasons import Blocked
     from controller.core.model.steps import Plan
     from controller.core.status.spec_match import Mismatch
@@ -72,7 +73,7 @@ _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
 _FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
-_STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT, Prevented.NEEDS_REPLACEMENT)
+_STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
 """Waits of single VMs that have one, too."""
 
 REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
@@ -164,8 +165,6 @@ def _forbidden_work(plan: Plan) -> Iterator[tuple[str, str]]:
 
 
 def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
-    waits = {work.waits.reason for work in plan.disruptions if work.waits}
-    usual = next((reason.value for reason in _STUCK_WAITS if reason in waits), ROLLOUT_STUCK)
     for rollout in plan.rollouts:
         is_paused_by_lost_tags = (
             rollout.state == "Paused" and rollout.cause == EventReason.TAGS_LOST
@@ -175,8 +174,19 @@ def _stuck_rollouts(plan: Plan) -> Iterator[tuple[str, str]]:
             yield Prevented.PAUSED.value, rollout_notes.describe_all(plan)
         elif rollout.stuck:
             is_queued = rollout.state == rollout_notes.WAITING
-            reason = Prevented.WAVE.value if is_queued else _STUCK_CAUSES.get(rollout.cause, usual)
+            reason = Prevented.WAVE.value if is_queued else _stuck_reason(plan, rollout)
             yield reason, rollout_notes.describe_all(plan)
+
+
+def _stuck_reason(plan: Plan, rollout: PoolRollout) -> str:
+    """``replace: Never`` is the reason only if the rollout itself waits for that: allowing replacements cures no failure."""
+    waits = [work.waits for work in plan.disruptions if work.waits]
+    reasons = {wait.reason for wait in waits}
+    own = {wait.reason for wait in waits if wait.detail == rollout.waits}
+    forbidden = Prevented.NEEDS_REPLACEMENT
+    usual = forbidden.value if forbidden in own else ROLLOUT_STUCK
+    of_vms = next((reason.value for reason in _STUCK_WAITS if reason in reasons), usual)
+    return _STUCK_CAUSES.get(rollout.cause, of_vms)
 
 
 def _with_subject(blocked: Blocked) -> str:

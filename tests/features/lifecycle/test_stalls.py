@@ -11,8 +11,13 @@ from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.hooks import HookResult
 from providers.base import Health, LockLevel, PowerOperation, PowerState
 from providers.middleware import Middleware
-from providers.simulated.world.scenario import CreationFault, CreationOutcome, HealthFault
-from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    CreationFault,
+    CreationOutcome,
+    HealthFault,
+)
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -324,3 +329,12 @@ def test_forbidden_replacement_keeps_its_reason() -> None:
     web = RunningFleet(replicas=1, update=quick(0, replace="Never"))
     web.edit(NEW)
     assert web.stalls_of_single_passes(3) == ["NeedsReplacement"] * 3
+
+
+def test_forbidden_replacement_hides_no_failed_rollout() -> None:
+    """A rollout whose new VMs have failed does not take its reason from another pool, whose remedy would spread the template."""
+    web = RunningFleet(update=quick(0, replace="Never", onFailure="Pause"), **pools(a=2, b=2))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(**pools(NEW, a=3, b=2))
+    web.run(40)
+    assert (web.rollout.cause, web.stalled) == ("Failed", "RolloutStuck")
