@@ -13,6 +13,7 @@ from controller.core.gate.proposal import WORK, Kind
 from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Reason
+from controller.core.model.tags import REPLACES
 from controller.core.scaling import last_proven, substitutes
 from controller.spec.values import Action
 
@@ -153,11 +154,11 @@ def ledger_for_removed_pools(context: PlanningContext) -> Ledger:
 def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> Ledger:
     """Return the ledger for a scale-in of the ``counted`` VMs. Those that are being replaced serve until they are deleted."""
     names = {member.name for member in counted}
-    replaced = (
+    replaced = [
         member
         for member in context.by_phase.active
         if member.name in context.decisions.replacing and member.name not in names
-    )
+    ]
     only_substitutes = substitutes.guards(context, counted)
     keepers: tuple[DeletionGuard, ...] = (
         *only_substitutes,
@@ -173,6 +174,11 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     # floor, has taken out, or would take over its drain only to undo it.
     interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
     counts = replace(ledger.counts, unseen=ledger.counts.unseen | interrupted)
+    # A VM and its serving successor count once. Otherwise a third VM that serves could go in place of one that is down.
+    serving = (vm for vm in counted if context.serving[vm.name] is Answer.YES)
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in serving}
+    for member in (vm for vm in replaced if vm.name in succeeded):
+        counts = counts.without(member)
     return replace(ledger, counts=counts, keepers=keepers, promises=promises)
 
 

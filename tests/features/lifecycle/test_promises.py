@@ -12,7 +12,7 @@ from controller.core.model import tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.serials import serial_of
 from controller.spec.values import Action
-from providers.base import Health, Priority, TagChange
+from providers.base import Health, PowerOperation, Priority, TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -1047,3 +1047,16 @@ def test_unfinished_vm_keeps_no_promise() -> None:
     web.edit(**spec(NEW, 5))
     web.run(20)
     assert vm(3) in web.serving
+
+
+def test_replaced_vm_and_successor_count_once() -> None:
+    """A scale-in beside a replacement deletes the VM that is off, not a serving one for which the replaced VM seems to make up."""
+    web = RunningFleet(update=quick(0, maxSurge=1), scaleIn={"order": "SpreadFirst"})
+    web.missing = 1
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.ask(vm(3))
+    web.until(lambda: web.sent("install"))
+    web.skip(5)
+    web.edit(replicas=2, placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
+    web.run(10)
+    assert web.serving == {vm(1), vm(4)}
