@@ -540,7 +540,9 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     unfinished = (it.outdated - _between_versions(it)) | (it.now.members.keys() - it.now.proven)
     for report in () if is_short else reports:
         assert report.plan is not None
-        if condition(report, "Ready").status is ConditionStatus.TRUE and any(differences(it)):
+        is_only_noted = _names_earlier_versions(it, report.plan)
+        is_ready = condition(report, "Ready").status is ConditionStatus.TRUE
+        if is_ready and any(differences(it)) and not is_only_noted:
             continue
         # Expiry and the like can wait for the end of a lock. Other work that it stops is ``Stalled``.
         is_locked = _is_locked(it) and condition(report, "Locked").status is ConditionStatus.TRUE
@@ -555,9 +557,23 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
         is_forgotten = it.lost_records and any(
             _precedes_record(it, pool) for pool in it.fleet.pools
         )
-        if is_forgotten and condition(report, "Ready").reason == "Outdated":
+        if is_forgotten and (is_only_noted or condition(report, "Ready").reason == "Outdated"):
             return "Outdated"
     return ""
+
+
+def _names_earlier_versions(it: Situation, plan: Plan) -> bool:
+    """Whether VMs differ only by a version of ``latest`` from before ``update``, and a note says so: docs/concepts/rollouts.md."""
+    earlier = {
+        name
+        for pool in it.fleet.pools
+        if (found := it.now.rollout(pool)) and found.state is State.IDLE
+        if found.image == version_in(pool).image
+        for name, vm in it.members_of(pool).items()
+        if replace(version_of(vm), image=found.image) == version_in(pool) != version_of(vm)
+    }
+    is_noted = any("an earlier version of the image" in note for note in plan.notes)
+    return is_noted and it.lost_records and len(earlier) == len(list(differences(it)))
 
 
 def _precedes_record(it: Situation, pool: Pool) -> bool:
