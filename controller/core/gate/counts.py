@@ -125,6 +125,19 @@ class ServingCounts:
             self.degraded - {name},
         )
 
+    def with_pair_as_one(self, replaced: Member, successor: str) -> ServingCounts:
+        """Return the counts with a replaced VM only in those that do not include its successor."""
+        shared = set(self.counts(replaced.name)).intersection(self.counts(successor))
+        if not shared:
+            return self
+        after = self.without(replaced)
+        if shared.issuperset(self.counts(replaced.name)):
+            return after
+        present = {**self.present, **{key: after.present[key] for key in shared}}
+        every = {**self.with_unanswered, **{key: after.with_unanswered[key] for key in shared}}
+        # The replaced VM serves for both, so no other one waits until the successor is up.
+        return replace(self, present=present, with_unanswered=every).not_awaiting({successor})
+
     def not_awaiting(self, lasting: set[str]) -> ServingCounts:
         """Return the counts in which no VM waits for those that will stay as they are."""
         starting = {pool: names - lasting for pool, names in self.starting.items()}

@@ -174,11 +174,10 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     # floor, has taken out, or would take over its drain only to undo it.
     interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
     counts = replace(ledger.counts, unseen=ledger.counts.unseen | interrupted)
-    # A VM and its serving successor count once. Otherwise a third VM that serves could go in place of one that is down.
-    serving = (vm for vm in counted if context.serving[vm.name] is Answer.YES)
-    succeeded = {vm.instance.tags.get(REPLACES) for vm in serving}
-    for member in (vm for vm in replaced if vm.name in succeeded):
-        counts = counts.without(member)
+    # A VM and its successor count once. Otherwise a VM that serves, or soon will, could go in place of one that is down.
+    successors = {vm.instance.tags.get(REPLACES): vm.name for vm in counted}
+    for member in (vm for vm in replaced if vm.name in successors):
+        counts = counts.with_pair_as_one(member, successors[member.name])
     return replace(ledger, counts=counts, keepers=keepers, promises=promises)
 
 

@@ -1060,3 +1060,24 @@ def test_replaced_vm_and_successor_count_once() -> None:
     web.edit(replicas=2, placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
     web.run(10)
     assert web.serving == {vm(1), vm(4)}
+
+
+def test_starting_successor_outlasts_stopped_vm() -> None:
+    """A successor that only may serve counts once with the replaced VM too, so a scale-in does not end with the loss of both."""
+    web = RunningFleet(update=quick(0, maxSurge=1), scaleIn={"order": "SpreadFirst"})
+    web.by_hand(vm(2), PowerOperation.DEALLOCATE)
+    web.ask(vm(3))
+    web.until(lambda: web.sent("create"))
+    web.edit(replicas=2, placement={**THREE_ZONES, "exclude": [web.vms[vm(4)].zone]})
+    web.run(10)
+    assert web.serving == {vm(1), vm(4)}
+
+
+def test_starting_successor_delays_no_other_pool() -> None:
+    """The replaced VM serves meanwhile, so the surplus of another pool goes at once."""
+    web = RunningFleet(**pools(a=3, b=2), update=quick(0, maxSurge=1))
+    web.ask(vm(3))
+    web.until(lambda: web.sent("create"))
+    web.edit(**pools(a=3, b=1))
+    web.run(1)
+    assert web.names("delete") == [vm(5)]
