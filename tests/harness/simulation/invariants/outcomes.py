@@ -398,6 +398,18 @@ def _may_not_replace(it: Situation) -> bool:
     return it.fleet.update.replace == "Never" and bool(it.outdated or any(restarted))
 
 
+def _reimages_earlier_template(it: Situation) -> bool:
+    """Whether a person's reimage needs a template that a spec without ``update`` has not kept."""
+    are_kept = all(spec.update.rolling for spec in it.world.specs_of(it.fleet.ref))
+    records = it.now.disruption_records.items()
+    waiting = {name for name, record in records if record.action is Action.REIMAGE and record.waits}
+    return not are_kept and any(
+        name in waiting and version_of(vm) != version_in(pool)
+        for pool in it.fleet.pools
+        for name, vm in it.members_of(pool).items()
+    )
+
+
 def _has_strangers(it: Situation) -> bool:
     return len(it.world.checker.members(it.fleet.ref)) > len(it.now.vms)
 
@@ -427,7 +439,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "IdentityMismatch": lambda it: _has_strangers(it) or _has_slot_without_pool(it),
     "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
     "OtherController": _has_other_controller,
-    "TemplateUnknown": lambda it: it.world.may_lack_templates,
+    "TemplateUnknown": lambda it: it.world.may_lack_templates or _reimages_earlier_template(it),
     "NeedsReplacement": lambda it: (
         Event.REFUSED_DATA in it.world.events.happened or _may_not_replace(it)
     ),
