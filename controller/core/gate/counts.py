@@ -126,7 +126,7 @@ class ServingCounts:
         )
 
     def with_pair_as_one(self, replaced: Member, successor: str) -> ServingCounts:
-        """Return the counts with a replaced VM only in those that do not include its successor."""
+        """Return the counts with a replaced VM and its successor as one VM, which serves as well as the better of the two."""
         shared = set(self.counts(replaced.name)).intersection(self.counts(successor))
         if not shared:
             return self

@@ -360,7 +360,10 @@ def _running(
 
 
 def _obstacle_behind_rest(context: PlanningContext, pool: Pool, draft: PlanDraft) -> Blocked | None:
-    """Return what a person must remove before the rollout can take a VM for which the plan shows only work that has given it up."""
+    """Return why the rollout may not take a VM that other work, such as a repair, has given up.
+
+    A plan shows one piece of work for each VM, so the failed repair hides this obstacle.
+    """
     resting = {
         work.instance
         for work in draft.disruptions

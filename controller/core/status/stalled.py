@@ -72,9 +72,10 @@ ROLLOUT_STUCK = "RolloutStuck"
 _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 """Causes of a pause that have a remedy of their own."""
 
-_FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
 _STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
 """Waits of single VMs that have one, too."""
+
+_FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
 
 REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
 """A new VM has not served for long, so the VM that it should replace is kept."""
