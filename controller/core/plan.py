@@ -53,7 +53,14 @@ from controller.core.protection import admission, managed_locks, takeover
 from controller.core.protection.approvals import needed_approval, surplus_has_failed
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, rollout_notes, sources, versions
-from controller.core.scaling import claims, idle_workers, kept_quota, restarting, scaling
+from controller.core.scaling import (
+    claims,
+    down_surplus,
+    idle_workers,
+    kept_quota,
+    restarting,
+    scaling,
+)
 from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
 from controller.core.status.failing_creations import find_retried_refusal
@@ -312,6 +319,8 @@ PHASES = (
     PlanPhase("delete orphaned resources", Mode.NORMAL, orphan_deletion.plan_cleanup),
     # After replacements: it records the VMs that they delete first.
     PlanPhase("keep quota for successors", Mode.NORMAL, kept_quota.update_record),
+    # After the disruption records: it is stored with the first mark.
+    PlanPhase("record the VMs that are down", Mode.NORMAL, down_surplus.update_record),
     # After scaling: the record includes the VMs that are created or started.
     PlanPhase(
         "record what the cost limits allow",

@@ -200,6 +200,7 @@ def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
         tags.UNAVAILABLE_SIZES,
         tags.REQUESTED,
         tags.SUCCESSORS,
+        tags.DOWN,
         tags.VACATED,
     ]
     if pace.is_dispensable(tag_values.joined(found, tags.DISRUPTIONS)):

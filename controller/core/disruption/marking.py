@@ -29,6 +29,7 @@ from controller.core.model.reasons import Blocked, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.placement import proven_surge
 from controller.core.placement.vacated import read_vacated
+from controller.core.scaling.down_surplus import left_to_scale_in
 from controller.core.scaling.substitutes import is_shrinking
 from controller.spec.values import Action
 
@@ -160,7 +161,8 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     # A VM whose successor a scale-in drains counts again. Otherwise the successor of another would become the surplus, and back.
     victims = context.marked_for_scale_in
     works.sort(key=lambda work: successors(context).get(work.member.name) in victims)
-    leaving = _unfit_victims(context) | (_broken_leftovers(context, works) & surplus)
+    down = Counter(context.pools[name].name for name in left_to_scale_in(context))
+    leaving = _unfit_victims(context) | ((_broken_leftovers(context, works) + down) & surplus)
     surplus -= leaving
     room: Counter[str | None] = Counter({pool.name: _surge(context, pool) for pool in fleet.pools})
     room[None] = fleet_budget(fleet).surge

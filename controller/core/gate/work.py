@@ -22,7 +22,7 @@ from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
 from controller.core.rollout import advance, members, steps
 from controller.core.rollout.failures import grace_period
-from controller.core.scaling import early_deletion, scaling, substitutes
+from controller.core.scaling import down_surplus, early_deletion, scaling, substitutes
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -165,7 +165,7 @@ def _count(
 
 
 def _in_place(context: PlanningContext, draft: PlanDraft) -> list[Member]:
-    """Return the VMs with a place of their own. A substitute has none, so the floor is no lower without it."""
+    """Return the VMs with a place of their own. Substitutes and surplus VMs have none, so the floor is no lower without them."""
     counted = [vm for vm in draft.remaining if vm.name not in context.lost]
     replacing, surplus = context.decisions.replacing, context.surplus()
     # If its pool has grown since, a leftover substitute has a place.
@@ -174,7 +174,7 @@ def _in_place(context: PlanningContext, draft: PlanDraft) -> list[Member]:
         for name, stays in substitutes.find_doubles(context, counted).items()
         if stays in replacing or surplus[context.pools[name].name] > 0
     )
-    additional = {*replacing, *doubles}
+    additional = {*replacing, *doubles, *down_surplus.left_to_scale_in(context, draft.admitted)}
     return [vm for vm in draft.remaining if vm.name not in additional]
 
 
