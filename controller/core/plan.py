@@ -58,6 +58,7 @@ from controller.core.scaling import (
     down_surplus,
     idle_workers,
     kept_quota,
+    misplaced_helpers,
     restarting,
     scaling,
 )
@@ -199,6 +200,7 @@ def _scale_pools(context: PlanningContext, draft: PlanDraft) -> None:
     context = starting.with_started(context, draft)
     draft.substituted += affordable.standing_in(context, _counted_in_pools(context, draft))
     context = zone_loss.without_suspect_zone(context)
+    draft.substituted += misplaced_helpers.standing_in(context, _counted_in_pools(context, draft))
     scaling.add_changes(context, draft, _counted_in_pools(context, draft))
     admission.limit_creations(context, draft)
     naming.add_creations(context, draft)

@@ -279,7 +279,12 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
 
 
 def _additional(fleet: Fleet, observed: Observed) -> Counter[str]:
-    return disruption.allowed_surplus(fleet, observed) | guard_cost.surplus(fleet, observed)
+    """Besides those for marked VMs and cost limits, one VM may be created where the helper of another has taken a place."""
+    names = {vm.name for vm in observed.owned}
+    helpers = (vm for vm in observed.owned if vm.instance.tags.get(REPLACES) in names)
+    with_helper = Counter({vm.pool or "" for vm in helpers})
+    marked = disruption.allowed_surplus(fleet, observed)
+    return marked | guard_cost.surplus(fleet, observed) | with_helper
 
 
 def _size(observed: Observed, now: datetime, without: Collection[str] = ()) -> int:

@@ -14,6 +14,7 @@ from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import Create, Install, Operate, Tag
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.rollout.member_tags import MAX_PER_PASS, may_tag
+from controller.core.scaling import misplaced_helpers
 from controller.core.scaling.substitutes import find_doubles
 from controller.core.zone_loss import lost
 
@@ -59,6 +60,9 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     busy |= context.unaffordable
     # After a move that a promise is owed, a substitute must go before the other VMs of its domain.
     busy.update(_in_domains_to_shrink(context, draft))
+    # While other VMs come and go, the place that a helper has taken may yet get a better one.
+    if draft.placed or context.by_phase.deleting or context.decisions.replacing:
+        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
     if context.observed.costs:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}

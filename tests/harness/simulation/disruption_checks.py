@@ -57,7 +57,7 @@ from tests.harness.simulation.old_set import old_ref
 from tests.harness.simulation.process import PROCESS
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping
+    from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.rollout.progress import Progress
@@ -451,6 +451,7 @@ class DisruptionChecker(InvariantChecker):
                 kind = (change.request.size.lower(), change.request.priority)
                 unlike = (vm for _, vm in own if (vm.size.lower(), vm.priority) != kind)
                 marked |= {vm.tags.get(tags.REPLACES) for vm in unlike} & {vm.name for _, vm in own}
+            marked = marked or _with_misplaced_helper(fleet, pool, change, moments)
             beside = {vm.name for at, vm in own if vm.name in at.roles}
             # A VM that was created for another purpose may stand in for one of a lost zone, without the tag of a substitute.
             growing = own if fleet.grows_after_zone_loss else ()
@@ -643,6 +644,22 @@ class DisruptionChecker(InvariantChecker):
         asked = {one.id for one in entries if not one.members or name in one.members}
         if self._operations[name, action] > len(asked):
             self.world.report("I32", f"{name} gets {action} once more than {sorted(asked)} ask for")
+
+
+def _with_misplaced_helper(
+    fleet: Fleet, pool: Pool, creation: Change, moments: Sequence[Moment]
+) -> set[str]:
+    """Return one VM whose additional VM is in a fuller domain than the new one: docs/concepts/placement.md, "Promises"."""
+    assert isinstance(creation.request, InstanceRequest)
+    target, weights = domain_of(creation.request), fleet.placement.weights
+    for at in moments:
+        own = [vm for vm in at.members.values() if pool_of(fleet, vm) is pool]
+        counts = Counter(map(domain_of, own))
+        for vm in (vm for vm in own if vm.tags.get(tags.REPLACES) in at.members):
+            there, here = (counts[name] / weights.get(name, 1) for name in (domain_of(vm), target))
+            if there > here:
+                return {vm.tags[tags.REPLACES]}
+    return set()
 
 
 def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:

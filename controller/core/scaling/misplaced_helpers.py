@@ -1,0 +1,65 @@
+"""The additional VM of a restart does not take the place of a lost VM if that breaks ``maxSkew``.
+
+It serves on without counting, so the place gets a VM of its own. Then it is surplus, as it was before the loss.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from controller.core.gate.promises import Promises, moved
+from controller.core.model.tags import REPLACES
+from controller.core.scaling import scaling
+from controller.core.scaling.substitutes import find_doubles
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
+
+_TEMPORARY_FOR = timedelta(days=1)
+"""An older VM may have had a place for long, and only kept its tag."""
+
+
+def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[str, ...]:
+    """Return one misplaced helper, if a VM can be created in a better domain now. Other additional VMs have the surge first."""
+    helpers = find_misplaced(context)
+    if not helpers or context.decisions.replacing or context.surplus() or context.lost:
+        return ()
+    pool = context.pools[helpers[0].name]
+    if len(context.members_of(pool, counted)) != pool.count:
+        return ()
+    changes = scaling.scale(context, [vm for vm in counted if vm is not helpers[0]])
+    placed = (change.placed for change in changes if change.pool is pool and change.placed)
+    domains = (choice.cell.domain for result in placed for choice in result.choices)
+    is_better = any(_is_better(context, helpers[0], domain) for domain in domains)
+    return (helpers[0].name,) if is_better else ()
+
+
+def find_misplaced(context: PlanningContext) -> list[Member]:
+    """Return the VMs that were created for others which stay, and that would be better in another domain."""
+    doubles = find_doubles(context, context.by_phase.active)
+    return [
+        vm
+        for vm in (context.by_phase.active if doubles else ())
+        if vm.name in doubles and doubles[vm.name] == vm.instance.tags.get(REPLACES)
+        if vm.instance.created_at and context.now < vm.instance.created_at + _TEMPORARY_FOR
+        if vm.is_normal and context.blockers.may_delete(vm.name)
+        if any(_is_better(context, vm, domain) for domain in context.topology.eligible)
+    ]
+
+
+def _is_better(context: PlanningContext, helper: Member, domain: str) -> bool:
+    """Whether a VM in this domain would be nearer to ``maxSkew``. The other promises have the moves of ``kept_promises``."""
+    topology, pool = context.topology, context.pools[helper.name].name
+    promises = Promises(context.fleet, topology.eligible)
+    if context.fleet.quorum or promises.survival(pool):
+        return False
+    active = context.by_phase.active
+    present = Counter((context.pools[vm.name].name, topology.domain_of(vm)) for vm in active)
+    instead = moved(present, pool, topology.domain_of(helper), domain)
+    is_worse = promises.broken_by(present, instead, pool)
+    return promises.broken_by(instead, present, pool) is not None and not is_worse
