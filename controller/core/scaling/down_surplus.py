@@ -13,7 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.work import needs_substitute
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
@@ -29,7 +29,8 @@ _ENTRY = re.compile(r"([^=]*)=([0-9]{1,4})/([0-9]{1,4})")
 def left_to_scale_in(context: PlanningContext, chosen: Collection[str] = ()) -> list[str]:
     """Return as many VMs that are down as a lower count has made surplus, first those that the scale-in has ``chosen``.
 
-    Protected VMs keep their places. Otherwise one hold would stop all replacements of its pool.
+    A VM that the scale-in will not take keeps its place, or it would stop all replacements of its pool. That is so if it is
+    protected, or if ``scaleIn.remove`` names another.
     """
     found: list[str] = []
     for pool in context.fleet.pools:
@@ -38,9 +39,10 @@ def left_to_scale_in(context: PlanningContext, chosen: Collection[str] = ()) -> 
         were_down, had = _recorded(context)[pool.name]
         down = _down(context, pool)
         no_longer_down = max(0, were_down - len(down))
-        size = min(had - no_longer_down, len(_with_places(context, pool)))
-        surplus = max(0, min(were_down, size - pool.count))
-        deletable = filter(context.blockers.may_delete, down)
+        placed, deletable = _with_places(context, pool), _removable(context, down)
+        size = min(had - no_longer_down, len(placed))
+        named = sum(context.fleet.scale_in.names(name) for name in set(placed) - set(deletable))
+        surplus = max(0, min(were_down, size - named - pool.count))
         found += sorted(deletable, key=lambda name: name not in chosen)[:surplus]
     return found
 
@@ -73,6 +75,19 @@ def _size(context: PlanningContext, pool: Pool, substituted: Collection[str]) ->
     """Count the VMs of a pool: beyond the wanted ones, only those that the scale-in of this plan has to remove."""
     compared = len(_with_places(context, pool, substituted))
     return min(len(_with_places(context, pool)), max(pool.count, compared))
+
+
+def _removable(context: PlanningContext, names: Collection[str]) -> list[str]:
+    """Return those of these VMs that neither a protection nor a feature keeps in a scale-in, except for a moment."""
+    keepers = [keeper for rule in context.scale_in_rules if (keeper := rule(context))]
+    kept = {
+        vm.name
+        for vm in context.by_phase.active
+        if vm.name in names
+        for keeper in keepers
+        if (blocker := keeper.blocker(vm)) and blocker.reason is not Prevented.IN_PROGRESS
+    }
+    return [name for name in names if context.blockers.may_delete(name) and name not in kept]
 
 
 def _with_places(context: PlanningContext, pool: Pool, apart: Collection[str] = ()) -> list[str]:

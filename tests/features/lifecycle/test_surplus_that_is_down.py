@@ -10,6 +10,7 @@ from controller.core.model import tags
 from controller.spec.values import Action
 from providers.operations import PowerOperation, TagChange
 from tests.harness.running_fleet import RunningFleet, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 A_DAY = 24 * 60
 
@@ -80,3 +81,27 @@ def test_lower_count_is_used_once() -> None:
     web.edit(replicas=4)
     web.run(30)
     assert (web.names("delete"), len(web.serving)) == ([vm(1), vm(5)], 3)
+
+
+def test_stopped_vm_that_no_scale_in_takes() -> None:
+    """With `how: Deallocate`, a scale-in leaves a VM that a person has stopped, so no replacement waits for that."""
+    web = ScalingFleet(5, autoscale=autoscale(5, 5), scaleIn={"how": "Deallocate"})
+    web.missing = 1
+    web.skip(A_DAY)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(30)
+    web.ask(vm(5))
+    web.one_pass()
+    web.edit(autoscale=autoscale(4, 4))
+    web.run(30)
+    assert web.names("delete") == [vm(5)]
+
+
+@pytest.mark.parametrize("named", [vm(3), vm(5)])
+def test_named_vm_is_the_surplus(named: str) -> None:
+    """If `scaleIn.remove` names a held VM or the marked one, the stopped VM keeps its place, and the replacement ends."""
+    web = marked_beside("off", vm(2))
+    web.hold(vm(3))
+    web.edit(replicas=4, scaleIn={"remove": [named]})
+    web.run(30)
+    assert web.names("delete") == [vm(5)]
