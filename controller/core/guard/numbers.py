@@ -239,7 +239,7 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     outside = {one.name for one in observed.owned if one.pool and one.pool not in known}
     left = _size(observed, now, without={*plan.victims, *outside})
     after = left + len(plan.creates)
-    surge = _additional(fleet, observed).total()
+    surge = _additional(fleet, observed, plan).total()
     replaced = disruption.replaced_names(plan)
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
@@ -260,7 +260,7 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
     """No pool grows beyond its replicas, even if another pool cannot shrink."""
     created = Counter(create.pool for create in plan.creates)
     victims = set(plan.victims)
-    surge = _additional(fleet, observed)
+    surge = _additional(fleet, observed, plan)
     surge += guard_zone_loss.surplus(fleet, observed, plan)
     for pool in fleet.pools:
         staying = sum(
@@ -278,13 +278,24 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
         yield f"VMs would be created in pool {name}, which is not in the spec"
 
 
-def _additional(fleet: Fleet, observed: Observed) -> Counter[str]:
-    """Besides those for marked VMs and cost limits, one VM may be created where the helper of another has taken a place."""
-    names = {vm.name for vm in observed.owned}
-    helpers = (vm for vm in observed.owned if vm.instance.tags.get(REPLACES) in names)
-    with_helper = Counter({vm.pool or "" for vm in helpers})
+def _additional(fleet: Fleet, observed: Observed, plan: Plan) -> Counter[str]:
     marked = disruption.allowed_surplus(fleet, observed)
-    return marked | guard_cost.surplus(fleet, observed) | with_helper
+    return marked | guard_cost.surplus(fleet, observed) | _for_helper(fleet, observed, plan)
+
+
+def _for_helper(fleet: Fleet, observed: Observed, plan: Plan) -> Counter[str]:
+    """Allow one VM in the fleet beside a helper that the plan does not count, if it is created in another domain."""
+    names, apart = {vm.name for vm in observed.owned}, set(plan.substituted)
+    known = {pool.name for pool in fleet.pools}
+    pools = [
+        step.pool
+        for vm in observed.owned
+        if vm.name in apart and vm.instance.tags.get(REPLACES) in names
+        for step in plan.creates
+        if vm.pool == step.pool or vm.pool not in known
+        if (step.zone or step.fault_domain) != (vm.instance.zone or vm.instance.fault_domain)
+    ]
+    return Counter(pools[:1])
 
 
 def _size(observed: Observed, now: datetime, without: Collection[str] = ()) -> int:

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections import Counter
 from datetime import timedelta
+from functools import cache
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.budget import budget_of
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.tags import REPLACES
 from controller.core.scaling import scaling
@@ -32,15 +34,23 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
     pool = context.pools[helpers[0].name]
     if len(context.members_of(pool, counted)) != pool.count:
         return ()
+    if not budget_of(context.fleet, pool).surge:
+        return ()
     changes = scaling.scale(context, [vm for vm in counted if vm is not helpers[0]])
     placed = (change.placed for change in changes if change.pool is pool and change.placed)
     domains = (choice.cell.domain for result in placed for choice in result.choices)
-    is_better = any(_is_better(context, helpers[0], domain) for domain in domains)
+    origin = context.topology.domain_of(helpers[0])
+    is_better = any(_is_better(context, pool.name, origin, domain) for domain in domains)
     return (helpers[0].name,) if is_better else ()
 
 
 def find_misplaced(context: PlanningContext) -> list[Member]:
     """Return the VMs that were created for others which stay, and that would be better in another domain."""
+
+    @cache
+    def has_better(pool: str, origin: str) -> bool:
+        return any(_is_better(context, pool, origin, other) for other in context.topology.eligible)
+
     doubles = find_doubles(context, context.by_phase.active)
     return [
         vm
@@ -48,18 +58,18 @@ def find_misplaced(context: PlanningContext) -> list[Member]:
         if vm.name in doubles and doubles[vm.name] == vm.instance.tags.get(REPLACES)
         if vm.instance.created_at and context.now < vm.instance.created_at + _TEMPORARY_FOR
         if vm.is_normal and context.blockers.may_delete(vm.name)
-        if any(_is_better(context, vm, domain) for domain in context.topology.eligible)
+        if has_better(context.pools[vm.name].name, context.topology.domain_of(vm))
     ]
 
 
-def _is_better(context: PlanningContext, helper: Member, domain: str) -> bool:
-    """Whether a VM in this domain would be nearer to ``maxSkew``. The other promises have the moves of ``kept_promises``."""
-    topology, pool = context.topology, context.pools[helper.name].name
+def _is_better(context: PlanningContext, pool: str, origin: str, target: str) -> bool:
+    """Whether this move of a VM would bring the spread nearer to ``maxSkew``. The other promises have the moves of ``kept_promises``."""
+    topology = context.topology
     promises = Promises(context.fleet, topology.eligible)
     if context.fleet.quorum or promises.survival(pool):
         return False
     active = context.by_phase.active
     present = Counter((context.pools[vm.name].name, topology.domain_of(vm)) for vm in active)
-    instead = moved(present, pool, topology.domain_of(helper), domain)
+    instead = moved(present, pool, origin, target)
     is_worse = promises.broken_by(present, instead, pool)
     return promises.broken_by(instead, present, pool) is not None and not is_worse

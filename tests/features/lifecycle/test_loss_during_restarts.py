@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from controller.core import guard
 from controller.core.model import tags
 from providers.operations import SingleDelete, TagChange
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.harness.running_fleet import RunningFleet, quick, vm
 
 
@@ -46,3 +49,26 @@ def test_old_tag_moves_no_vm() -> None:
     web.edit(placement={"zones": ["1", "2", "3"]})
     web.run(20)
     assert not web.sent("create", "delete")
+
+
+def test_helper_stays_without_surge() -> None:
+    """After an edit to ``maxSurge: 0``, no VM is created beyond the replicas."""
+    web = restarting(3)
+    web.edit(update=quick(0, maxSurge=0, maxUnavailable=1))
+    web.by_hand(vm(2), SingleDelete())
+    web.converge()
+    assert web.serving == {vm(1), vm(3), vm(4)}
+
+
+def test_guard_allows_only_the_move() -> None:
+    """The guard refuses a further VM in the zone of the helper, and one beside a helper that counts."""
+    web = restarting(3)
+    web.by_hand(vm(2), SingleDelete())
+    # At the first two attempts, the record of the last restart still allows a VM.
+    web.scenario(failures=(CallFault(Call.CREATE, CallFailure.THROTTLED, times=2),))
+    web.until(lambda: web.sent("create")[1:])
+    beside = replace(web.plan.creates[0], zone=web.vms[vm(4)].zone)
+    seen = web.last.observed
+    for plan in (replace(web.plan, steps=(beside,)), replace(web.plan, substituted=())):
+        found = guard.check(web.fleet, seen, plan, seen.observed_at)
+        assert "the fleet would have 4 VMs; the spec wants 3" in found
