@@ -238,7 +238,7 @@ class DisruptionChecker(InvariantChecker):
     def _images_tried(self, fleet: Fleet, now: Moment) -> Iterator[tuple[str, str]]:
         """A fleet tries no image without rollouts, while it is to be deleted, or in a pool without VMs of its own."""
         fleet = with_most_vms(fleet, [now])
-        for pool in fleet.pools if fleet.update.is_given and not fleet.absent else ():
+        for pool in fleet.pools if fleet.update.rolling and not fleet.absent else ():
             own = [name.lower() for name, vm in now.vms.items() if pool_of(fleet, vm) is pool]
             is_empty = not (pool.replicas or (own and fleet.scale_in.deallocates))
             running = {name for name in own if name not in now.roles}

@@ -133,6 +133,8 @@ _EVENTS_OF = {
     "quarantines": {Event.QUARANTINE: (1.0, 0.3), Event.QUARANTINE_CANCELLED: (0.4,)},
     "reimages": {Event.REIMAGE: (1.0, 0.3)},
     "pause_tags": {Event.PAUSE_TAG: (1.0, 0.4)},
+    "on_delete": {Event.GOOD_IMAGE: (0.6,), Event.REPLACE: (0.6,)},
+    "promotions": {Event.GOOD_IMAGE: (0.5,), Event.BAD_IMAGE: (0.3,), Event.PROMOTE: (1.0, 0.5)},
     "notices": {Event.EARLY_NOTICE: (0.6,), Event.PREEMPT_NOTICE: (0.7, 0.2)},
     "follows_image": {Event.BAD_IMAGE: (0.2,), Event.GOOD_IMAGE: (0.5,)},
 }

@@ -271,6 +271,7 @@ class Ending:
         reports = world.controllers.reports
         world.report_all("I22", convergence.no_orphans(world.checker))
         world.report_all("I22", convergence.backups_match_vms(world.checker))
+        world.report_all("I22", convergence.vms_are_monitored(world.checker))
         world.report_all("I40", convergence.deleted_vms_are_cleaned_up(world.checker))
         world.report_all("I21", convergence.reports_converged(reports))
         world.report_all("I16", convergence.no_phantom_drift(world.checker, reports))

@@ -17,7 +17,7 @@ from controller.core.model.observed import Memory
 from controller.core.model.snapshots import read_snapshot
 from controller.core.model.spot_notices import NoticeType
 from controller.core.plan import observe_context
-from controller.core.rollout import advance, control, versions
+from controller.core.rollout import advance, control, versions, wave_turn
 from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionError, ActionRequest, Person
 from controller.engine.actions.table import ActionName
@@ -40,7 +40,13 @@ from providers.simulated.world.scenario import (
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants.counts import AskedCount
-from tests.harness.simulation.moments import domain_of, first_name, is_large_edit
+from tests.harness.simulation.moments import (
+    domain_of,
+    first_name,
+    image_in,
+    is_large_edit,
+    with_latest_image,
+)
 from tests.harness.simulation.options import Event
 from tests.harness.simulation.spec_text import HEADROOM, LATEST, with_replicas
 
@@ -67,6 +73,7 @@ class Events:
 
     ``overrides`` are all that people have set, by the names of fleet and pool. ``latest_image`` is the version that
     was published last. ``undone`` has the versions of the image whose rollouts people have undone, by the name of the fleet.
+    ``promoted`` has the fleets and images whose wait for an earlier wave they have ended.
     """
 
     def __init__(self, world: World) -> None:
@@ -79,6 +86,7 @@ class Events:
         self._skipped: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
+        self.promoted: set[tuple[str, tuple[str, str]]] = set()
         self.undone: dict[str, set[str]] = {}
         self.overrides: dict[tuple[str, str], list[AskedCount]] = {}
         never, command = TemplateOutcome.NEVER_HEALTHY, self._rollout_command
@@ -134,6 +142,7 @@ class Events:
             Event.COMMANDS_UNDONE: self.undo_commands,
             Event.PAUSE: partial(command, control.Command.PAUSE),
             Event.UNDO: partial(command, control.Command.UNDO),
+            Event.PROMOTE: self._promote,
             Event.RESTART_ROLLOUT: partial(command, control.Command.RESTART),
             Event.OVERRIDE: self._override,
             Event.OVERRIDE_CANCELLED: partial(self._override, cancels=True),
@@ -544,6 +553,20 @@ class Events:
         if command is control.Command.UNDO:
             rollouts = advance.advance(context).values()
             self.undone.setdefault(ref.name, set()).update(found.image for found in rollouts)
+        return True
+
+    def _promote(self, ref: ScaleSetRef) -> bool:
+        """The command refuses an edit that no pass has recorded yet."""
+        context = self._context(ref)
+        rollouts = advance.advance(context)
+        recorded = {found.target for found in self._world.checker.progress_of(ref).values()}
+        is_recorded = all(found.target in recorded for found in rollouts.values())
+        if not (is_recorded and self._rollout_command(control.Command.PROMOTE, ref)):
+            return False
+        if control.waits_for_others(context):
+            self._write(ref, tags.WAVE, wave_turn.promoted(context, rollouts))
+            pools = with_latest_image(context.fleet, lambda _: self.latest_image).pools
+            self.promoted.update((ref.name, image_in(pool.template.document)) for pool in pools)
         return True
 
     # ---- after the faults

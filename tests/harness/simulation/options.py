@@ -235,6 +235,7 @@ class Event(StrEnum):
     COMMANDS_UNDONE = "person ends drains, stops and pauses"
     PAUSE = "person pauses"
     UNDO = "person undoes"
+    PROMOTE = "person promotes"
     RESTART_ROLLOUT = "person restarts the rollout"
     OVERRIDE = "person overrides the count"
     OVERRIDE_CANCELLED = "person cancels an override"

@@ -234,8 +234,8 @@ class People:
 
     def _allow_replacements(self, ref: ScaleSetRef) -> None:
         desired = self._world.desired[ref.name]
-        if desired.traits.never_replaces:
-            traits = desired.traits.without(["never_replaces"])
+        traits = desired.traits.without(["never_replaces", "on_delete"])
+        if traits != desired.traits:
             self._world.actors.commit_spec(replace(desired, traits=traits))
 
     def _restore_pools(self, ref: ScaleSetRef) -> None:

@@ -23,6 +23,7 @@ SUBNET = f"{GROUP}/providers/Microsoft.Network/virtualNetworks/sim/subnets/sim"
 BACKEND_POOL = (
     f"{GROUP}/providers/Microsoft.Network/loadBalancers/front/backendAddressPools/members"
 )
+RULE = f"{GROUP}/providers/Microsoft.Insights/dataCollectionRules/sim"
 VAULT = f"{GROUP}/providers/Microsoft.RecoveryServices/vaults/sim"
 LATEST = "latest"
 HOLD_MINUTES = 10
@@ -208,6 +209,7 @@ class DesiredFleet:
             tags={f"label-{number}": self.tag_value for number in range(traits.tags)},
             deletionHoldMinutes=HOLD_MINUTES,
             backup=traits.backup and {"vault": VAULT, "policy": "daily"},
+            dataCollectionRules=traits.monitored and [RULE],
             goneHooks=traits.gone_hooks and ["forget"],
             suspend=self.is_paused or _temporary("process", self.suspended),
             migrateFrom=traits.migration and self.old_set,
@@ -257,6 +259,7 @@ class DesiredFleet:
             "update": update
             | _given(
                 image=traits.follows_image and _given(follow=True, minAgeDays=0, skip=self.skipped),
+                type=traits.on_delete and "OnDelete",
                 backendHealth=traits.backend_health,
                 replace=traits.never_replaces and "Never",
                 dataDisks=update and traits.equipment == "disk" and "Discard",

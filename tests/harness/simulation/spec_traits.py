@@ -54,6 +54,9 @@ class Traits:
         quarantines: People put VMs into quarantine, and may take that back.
         reimages: People reimage VMs.
         pause_tags: People pause a fleet with a tag of its scale set.
+        on_delete: ``update.type`` is ``OnDelete``.
+        promotions: People promote rollouts.
+        monitored: The spec has ``dataCollectionRules``.
     """
 
     quorum: str = ""
@@ -117,6 +120,9 @@ class Traits:
     quarantines: bool = False
     reimages: bool = False
     pause_tags: bool = False
+    on_delete: bool = False
+    promotions: bool = False
+    monitored: bool = False
 
     @property
     def names(self) -> list[str]:
@@ -302,6 +308,9 @@ _DRAWN_APART = {
     "quarantines": Feature(0.06, _on, ("health",)),
     "reimages": Feature(0.06, _on),
     "pause_tags": Feature(0.06, _on),
+    "on_delete": Feature(0.05, _on, ("update",)),
+    "promotions": Feature(0.05, _on, ("update",)),
+    "monitored": Feature(0.05, _on),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

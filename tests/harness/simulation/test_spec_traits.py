@@ -27,7 +27,7 @@ def test_each_feature_changes_the_spec() -> None:
     """Each feature shows in the text of a spec, except those of the config file, of commands, of flags and of later edits."""
     elsewhere = {"waves", "overrides", "notices", "suspensions", "pauses", "lifted_guards"}
     elsewhere |= {"named_operations", "cancels", "turns", "skips_image"}
-    elsewhere |= {"quarantines", "reimages", "pause_tags"}
+    elsewhere |= {"quarantines", "reimages", "pause_tags", "promotions"}
     for name in FEATURES.keys() - elsewhere:
         traits = with_feature(Traits(), name, random.Random(name), 3)
         with_it, without = (

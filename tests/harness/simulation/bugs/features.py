@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from controller.core import plan
 from controller.core.autoscale import decide
 from controller.core.cleanup import owned_by_deleted
+from controller.core.companions import data_collection
 from controller.core.cost import affordable
 from controller.core.cost.allowance import Allowance
 from controller.core.disruption import drain, outdated, rebalance
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 
 _attachment, _write_tags = documents._attachment, scale_set_writes._write_tags
 _above_replicas, _minimum = scaling._above_replicas, decide._minimum
-_note_deletions = owned_by_deleted.note_deletions
+_note_deletions, _observe_context = owned_by_deleted.note_deletions, plan.observe_context
 
 
 def _deleted_with_vm(wanted: Any, disk_id: str) -> Any:
@@ -53,6 +55,10 @@ def _note_all_resources(memory: Any, members: Any) -> Any:
         for vm in members
     )
     return _note_deletions(memory, owning_all)
+
+
+def _with_rollouts(fleet: Any, *others: Any) -> Any:
+    return _observe_context(replace(fleet, update=replace(fleet.update, rolling=True)), *others)
 
 
 def _returning_to_spot(find: Any) -> Any:
@@ -128,6 +134,18 @@ BUGS: Mapping[str, Bug] = {
         "a rollout replaces VMs although the spec forbids that",
         ((outdated, "_NEVER", None), NO_GUARD),
         runs_with(Event.GOOD_IMAGE, having="never_replaces"),
+        breaks=("I28",),
+    ),
+    "associations-skipped": Bug(
+        "new VMs are not associated with the data collection rule",
+        ((data_collection, "_add", nothing),),
+        runs_with(Event.GOOD_IMAGE, having="monitored"),
+        breaks=("I22",),
+    ),
+    "on-delete-ignored": Bug(
+        "a new template is rolled out although the spec leaves that to people",
+        ((plan, "observe_context", _with_rollouts), NO_GUARD),
+        runs_with(Event.GOOD_IMAGE, having="on_delete"),
         breaks=("I28",),
     ),
     "return-to-spot-forced": Bug(

@@ -9,7 +9,7 @@ from controller.core.model import manager
 from controller.core.model.tags import MANAGER, parse_orphan_mark
 from providers.base import ScaleSetRequest
 from providers.companions import Protection
-from providers.simulated import backup
+from providers.simulated import backup, data_collection
 from providers.simulated.world.resources import is_disk
 from tests.harness.simulation.moments import pool_of
 from tests.harness.simulation.spec_text import VAULT
@@ -119,6 +119,16 @@ def backups_match_vms(truth: GroundTruth) -> Iterator[str]:
     existing = {vm.name for vm in world.region.world.vms}
     if gone := sorted(filter(truth.is_of_this_set, active - existing)):
         yield f"{gone} are deleted, and their backups are not stopped"
+
+
+def vms_are_monitored(truth: GroundTruth) -> Iterator[str]:
+    """I22: with ``dataCollectionRules``, each VM that works is associated with the rule, unless it is adopted or warm."""
+    world = truth.world
+    for ref in world.refs if world.options.traits.monitored else ():
+        now = world.checker.moment(ref)
+        for name in sorted((now.proven & now.members.keys()) - truth.adopted):
+            if not data_collection.rules_of(world.region.world, ref.instance_id(name)):
+                yield f"{name} has no data collection rule"
 
 
 def deleted_vms_are_cleaned_up(truth: GroundTruth) -> Iterator[str]:

@@ -228,7 +228,7 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
         name
         for name, vm in moment.vms.items()
         if (name in fleet.holds or vm.protected) and (pool := pool_of(fleet, vm))
-        if fleet.update.is_given and version_of(vm) != version_in(pool)
+        if fleet.update.rolling and version_of(vm) != version_in(pool)
     }
     return frozenset(
         name

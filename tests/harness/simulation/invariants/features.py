@@ -81,10 +81,12 @@ def adopted_vms_stay(truth: DisruptionChecker, one: Disruption) -> Iterator[str]
 
 
 def replacements_are_allowed(_truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
-    """I28: no VM is replaced for its template with ``replace: Never``, or for its priority without ``returnToSpot``."""
+    """I28: no VM is replaced for its template with ``replace: Never`` or ``OnDelete``, or for its priority without ``returnToSpot``."""
     fleet, is_deleted = one.fleet, one.action is Action.REPLACE
     if is_deleted and one.reason == "Drifted" and fleet.update.replace == "Never":
         yield f"{one}: update.replace is Never"
+    if one.reason == "Drifted" and fleet.update.is_given and not fleet.update.rolling:
+        yield f"{one}: update.type is OnDelete"
     if one.reason == "SpotReturn" and not (fleet.rebalance and fleet.rebalance.return_to_spot):
         yield f"{one}: returnToSpot is off"
 
@@ -278,12 +280,14 @@ def waves_keep_their_order(
     """I43: a fleet does not get an image that is waiting for an earlier wave, where no VM has worked with it."""
     world, request = truth.world, change.request
     is_later = world.options.traits.waves and change.ref != world.refs[0]
-    if not (is_later and isinstance(request, InstanceRequest) and fleet.update.is_given):
+    if not (is_later and isinstance(request, InstanceRequest) and fleet.update.rolling):
         return
     image = image_in(request.document)
     earlier = world.spec_of(world.refs[0])
     # A fleet that has lost its tags no longer knows that its rollout waits.
     if earlier is None or change.ref.name in truth.wiped:
+        return
+    if (change.ref.name, image) in world.events.promoted:
         return
     earlier = with_latest_image(earlier, lambda _: world.events.latest_image)
     is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)

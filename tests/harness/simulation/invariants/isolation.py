@@ -24,6 +24,7 @@ _OWN_SPEC_REASONS = frozenset(
 """Reasons of freezes that are caused by the fleet's own spec."""
 _MISSING = frozenset({"ScaleOut", "Evicted", "FailedCreate", "SlotEmpty"})
 """Reasons for a VM that its pool lacks, as opposed to the successor of one that it has."""
+_COMPANIONS = ({"BackupMissing"}, {"AssociationMissing"})
 
 
 def only_valid_specs(truth: GroundTruth, process: Process, change: Change) -> None:
@@ -53,7 +54,7 @@ def _only_adds(change: Change, reasons: set[str]) -> bool:
         return reasons == {"WarmPool"}
     if change.verb in {"create", "prepare"}:
         return reasons <= _MISSING
-    is_set_up = isinstance(request, InstallExtension) or reasons == {"BackupMissing"}
+    is_set_up = isinstance(request, InstallExtension) or reasons in _COMPANIONS
     return change.verb == "putGroup" or is_set_up
 
 

@@ -113,7 +113,7 @@ class Situation:
             name
             for pool in self.fleet.pools
             for name, vm in self.members_of(pool).items()
-            if self.fleet.update.is_given
+            if self.fleet.update.rolling
             if self.fleet.replaces_adopted or name not in self.world.checker.adopted
             if version_of(vm) != version_in(pool)
         }
@@ -175,7 +175,7 @@ class Situation:
         """Whether the scale set has lost its tags, or was for some time managed by a spec without ``update``."""
         specs = self.world.specs_of(self.fleet.ref)
         is_wiped = self.fleet.ref.name in self.world.checker.wiped
-        return is_wiped or not all(spec.update.is_given for spec in specs)
+        return is_wiped or not all(spec.update.rolling for spec in specs)
 
     @property
     def was_undone(self) -> bool:
@@ -302,7 +302,7 @@ def _to_restart(it: Situation, pool: Pool) -> set[str]:
 
 
 def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
-    if not it.fleet.update.is_given:
+    if not it.fleet.update.rolling:
         return
     members, progress = it.members_of(pool), it.now.rollout(pool)
     for name in sorted(members.keys() & it.outdated):
@@ -688,7 +688,7 @@ def bad_template_is_not_proven(it: Situation) -> Iterator[str]:
         is_bad = TemplateOutcome.NEVER_HEALTHY in it.world.events.outcomes_of(version)
         runs_it = any(version_of(vm) == version for vm in it.members_of(pool).values())
         is_done = progress is not None and progress.state is State.DONE
-        had_good_one = it.fleet.update.is_given and it.fleet.ref.name not in it.world.checker.wiped
+        had_good_one = it.fleet.update.rolling and it.fleet.ref.name not in it.world.checker.wiped
         if is_bad and runs_it and is_done and had_good_one:
             yield f"the rollout of {version} is done, although no VM works with it"
 
