@@ -187,8 +187,8 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     old = len(members.outdated(context, pool, progress))
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
         return progress
-    # A revert has no steps. Done would count as a trial of its template, and let later waves begin.
-    return progress if progress.is_revert and not (new or old) else done(progress)
+    # A revert has no steps, and a person can skip them. Done would count as a trial of the template, and let later waves begin.
+    return done(progress) if new or (progress.is_revert and old) else progress
 
 
 def done(progress: Progress) -> Progress:

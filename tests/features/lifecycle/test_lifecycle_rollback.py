@@ -440,3 +440,15 @@ def test_held_vm_stops_its_step() -> None:
     web.hold(*first, value=None)
     web.run(30)
     assert (set(web.names("userData")), web.rollout.state) == (set(first), "RolledBack")
+
+
+def test_promotion_proves_no_template() -> None:
+    """If the last step is promoted before any new VM works, the rollout is not done, and its failures still roll it back."""
+    web = RunningFleet(replicas=1, update=quick(steps=[], maxSurge=0, maxUnavailable=1))
+    web.region.add(BAD)
+    web.edit(NEW)
+    web.one_pass()
+    web.command("promote")
+    web.run(90)
+    assert "Done" not in web.states
+    assert (web.rollout.state, web.images, len(web.serving)) == ("RolledBack", {OLD: 1}, 1)
