@@ -430,7 +430,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         topology=context.topology,
         layout=layout,
         members=members,
-        doubles=find_doubles(context, members) if pool.spot else (),
+        doubles=find_doubles(context, members),
         mix=spot_mix.targets(pool.spot, pool.count),
         now=context.now,
         unanswered=_requested_before(context),

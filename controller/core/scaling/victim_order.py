@@ -207,7 +207,9 @@ def _is_substitute(selection: VictimSelection, member: Member) -> bool:
     name = member.instance.tags.get(REPLACES, "")
     replaced = selection.by_name.get(name) or selection.restarted.get(name)
     if replaced is None:
-        return False
+        # Of two VMs that were created for the same one, the second is as surplus as any other substitute.
+        are_all_surplus = len(selection.members) - len(selection.doubles) <= selection.pool.count
+        return are_all_surplus and member.name in selection.doubles
     return is_current(selection, replaced) or not is_current(selection, member)
 
 

@@ -85,16 +85,22 @@ class _Explainer:
         match tier:
             case Tier.FAILED | Tier.NOT_SERVING:
                 return f"it is not serving ({classify(member.instance, self._selection.now).value})"
-            case Tier.SUBSTITUTE if original := member.instance.tags.get(SUBSTITUTE_FOR):
-                return f"it was the substitute for {original} while its zone had failed"
-            case Tier.SUBSTITUTE if member.instance.tags[REPLACES] in self._selection.restarted:
-                return f"it was created only for the restart of {member.instance.tags[REPLACES]}"
             case Tier.SUBSTITUTE:
-                return f"it was created to replace {member.instance.tags[REPLACES]}, which is kept"
+                return self._why_substitute(member)
             case Tier.OUTSIDE:
                 name = self._selection.topology.name(cell.domain)
                 return f"{name} is not eligible for this fleet"
         return _TIERS.get(tier, "")
+
+    def _why_substitute(self, member: Member) -> str:
+        if original := member.instance.tags.get(SUBSTITUTE_FOR):
+            return f"it was the substitute for {original} while its zone had failed"
+        original = member.instance.tags[REPLACES]
+        if original in self._selection.restarted:
+            return f"it was created only for the restart of {original}"
+        if original in self._selection.by_name:
+            return f"it was created to replace {original}, which is kept"
+        return f"another VM has taken the place of {original}, for which it was created"
 
     def _why_domain(self, domain: str) -> str:
         """Compare the domain of the victim with the others."""

@@ -12,6 +12,7 @@ import pytest
 
 from controller.core.model.observed import Member, Memory
 from controller.core.model.steps import Plan
+from controller.core.model.tags import REPLACES
 from controller.core.plan import plan
 from controller.spec.values import (
     Placement,
@@ -377,3 +378,17 @@ def test_starting_vms_do_not_empty_a_zone() -> None:
             made = shrunk(members, 3, placement=Placement(zones=zones))
             left = sorted(str(one.instance.zone) for one in serving if one.name not in made.victims)
             assert (tuple(left), len(made.victims)) == (zones, 4), states
+
+
+def test_second_successor_is_a_substitute_too() -> None:
+    """Of a second successor and another substitute, the spread decides which one keeps a free place."""
+
+    def created_for(original: int, serial: int, zone: str) -> Member:
+        vm = a_member(serial, zone)
+        tagged = {**vm.instance.tags, REPLACES: a_member(original).name}
+        return replace(vm, instance=replace(vm.instance, tags=tagged))
+
+    vms = [a_member(3, "3"), created_for(2, 4, "1"), created_for(2, 5, "1"), created_for(4, 6, "2")]
+    assert reasons(shrunk(vms, 3, placement=Placement(zones=("1", "2", "3")))) == {
+        "web-000005": "another VM has taken the place of web-000002, for which it was created"
+    }
