@@ -64,7 +64,7 @@ def reports_converged(reports: Iterable[PassReport]) -> Iterator[str]:
 
 
 def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Iterator[str]:
-    """I16: no VM drifts unless its template was changed, it belongs to another pool than at first, or people created it."""
+    """I16: no VM drifts unless its template or sizes were changed, it belongs to another pool than at first, or people created it."""
     for report in reports:
         for one in report.plan.drift if report.plan else ():
             # A VM whose change in place was not completed names each of its templates.
@@ -73,6 +73,8 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
             changed = pool is None or any(
                 repository.template_changed(pool, part) for part in fingerprints
             )
+            vm = truth.world.region.vm(one.instance)
+            changed |= bool(pool and vm and vm.size not in {size.name for size in pool.sizes})
             is_moved = one.instance.lower() in truth.moved.keys() | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"

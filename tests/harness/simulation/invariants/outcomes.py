@@ -395,7 +395,13 @@ def _keeps_unwanted_vm(it: Situation) -> bool:
 
 def _may_not_replace(it: Situation) -> bool:
     restarted = (_to_restart(it, pool) for pool in it.fleet.pools)
-    return it.fleet.update.replace == "Never" and bool(it.outdated or any(restarted))
+    to_roll_back = (
+        it.members_of(pool)
+        for pool in it.fleet.pools
+        if (progress := it.now.rollout(pool)) and progress.state is State.ROLLED_BACK
+    )
+    has_work = it.outdated or any(restarted) or any(to_roll_back)
+    return it.fleet.update.replace == "Never" and bool(has_work)
 
 
 def _reimages_earlier_template(it: Situation) -> bool:
