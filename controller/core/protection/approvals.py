@@ -98,9 +98,8 @@ def surplus_has_failed(
     if not going:
         return False
     after = context_without(going)
-    # This plan records the wait of a large removal, and that outlasts smaller numbers.
-    is_recorded = plan.approval.in_large_removal or context.observed.others
-    return not (needed_approval(after) or (is_recorded and requested_removal(after)))
+    # This plan records the wait, and that outlasts smaller numbers.
+    return not (needed_approval(after) or requested_removal(after))
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
@@ -145,9 +144,7 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
         return approval_for(fleet, cause, f"{words}, which is {large}", used, now)
     if removed and in_large_removal:
         # The total would change, and the message with it, whenever another fleet is approved.
-        why = (
-            f"{words}; with the other deletions of the last 30 minutes in all fleets it is {large}"
-        )
+        why = f"{words}; with the other VMs that go or have gone in all fleets it is {large}"
         needed = approval_for(fleet, cause, why, used, now)
         return replace(needed, in_large_removal=True)
     if outside:

@@ -145,7 +145,7 @@ def must_wait(
     if not requested:
         return False
     record = parse(_tags(observed).get(SCALED_IN))
-    # Approvals of other fleets make the sums smaller. That must not release this one.
+    # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
     if record.waiting in approval_tokens.deletion_tokens(fleet, used.count, _OF_NUMBERS):
         return True
     members, recorded = _count(fleet, observed, now), record.before_now(now)
@@ -171,7 +171,7 @@ def new_tag_value(
     waits = approval is not None and (approval.holds_scale_in or not deleted)
     if approval is not None and approval.given:
         new = ScaleInRecord()
-    elif approval is not None and waits and (approval.in_large_removal or observed.others):
+    elif approval is not None and waits:
         new = _with_waiting(found, approval.token, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.

@@ -269,8 +269,9 @@ def _token(fleet: Fleet, provider: SimulatedProvider) -> str:
 
 
 def test_large_deletion_waits_for_approval() -> None:
-    """Without approval a large scale-in is planned and reported, and not executed."""
+    """Without approval a large scale-in is planned, reported and recorded once, and not executed."""
     provider = converged_provider(web(40))
+    assert summarize(one_pass(web(10), provider).outcomes) == ["settle +"]
     report = one_pass(web(10), provider)
     assert report.outcomes == ()
     assert report.awaits_approval

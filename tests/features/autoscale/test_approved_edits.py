@@ -13,9 +13,10 @@ from controller.core.model import tags
 from controller.core.model.autoscale import Override
 from controller.core.model.observed import Removal
 from controller.core.plan import observe_context, plan
-from controller.core.protection.large_removal import is_requested, removal_of
+from controller.core.protection.large_removal import is_requested, parse, removal_of
 from providers.base import TagChange
-from tests.harness.running_fleet import pools
+from providers.operations import SingleDelete
+from tests.harness.running_fleet import RunningFleet, pools, vm
 from tests.harness.scaling_fleet import TARGET, ScalingFleet, autoscale
 
 pytestmark = pytest.mark.slow
@@ -354,12 +355,21 @@ def test_forgotten_edit_with_a_removed_pool() -> None:
     web, groups = ScalingFleet(**minimums(a=8, b=2)), frozenset({"source"})
     web.edit(**minimums(a=3))
     web.run(35)
-    seen, now = web.last.observed, web.region.clock.now
-    together = replace(seen, others=(Removal(groups, 10, 0),))
-    record = {tags.SCALED_IN: plan(web.fleet, together, web.memory, now).scaled_in}
-    seen = replace(seen, scale_set=replace(seen.scale_set, tags=web.tags | record))
-    assert removal_of(web.fleet, seen, groups, now + timedelta(minutes=31)).removed == 0
-    assert (web.stalled, web.tags.get(tags.SCALED_IN)) == ("ApprovalNeeded", None)
+    assert removal_of(web.fleet, web.last.observed, groups, web.region.clock.now).removed == 0
+    assert (web.stalled, parse(web.tags[tags.SCALED_IN]).before) == ("ApprovalNeeded", 0)
+
+
+def test_lost_vm_approves_no_edit() -> None:
+    """An edit that would delete eleven VMs still waits when one of them is lost, until it is approved."""
+    web = RunningFleet(replicas=15)
+    web.edit(replicas=4)
+    web.one_pass()
+    web.by_hand(vm(1), SingleDelete())
+    assert web.stalls_of_single_passes(3) == ["ApprovalNeeded"] * 3
+    assert not web.sent("delete")
+    web.approve()
+    web.converge()
+    assert len(web.vms) == 4
 
 
 def test_reverted_edit_begins_no_period() -> None:
