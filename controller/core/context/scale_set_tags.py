@@ -11,6 +11,7 @@ from controller.core.model import interventions, manager, serials, tag_values, t
 from controller.core.model.observed import Serials
 from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import parse_serials
+from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import approved_tag
 from controller.core.rollout import pause_record
 
@@ -205,6 +206,8 @@ def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
     ]
     if pace.is_dispensable(tag_values.joined(found, tags.DISRUPTIONS)):
         dispensable.append(tags.DISRUPTIONS)
+    if not large_removal.parse(found.get(tags.SCALED_IN)).before:
+        dispensable.append(tags.SCALED_IN)
     for name in dispensable:
         if len(found) > tags.TAG_LIMIT:
             found = tag_values.with_value(found, name, "")

@@ -34,6 +34,7 @@ from controller.core.model.tags import APPROVED, REPLACES, SCALED_IN, SUBSTITUTE
 from controller.core.protection import approval_tokens
 from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
+from controller.core.protection.locks import read_only_lock
 from controller.core.protection.managed_locks import unwanted_locks
 
 if TYPE_CHECKING:
@@ -172,7 +173,8 @@ def new_tag_value(
     if approval is not None and approval.given:
         new = ScaleInRecord()
     elif approval is not None and waits:
-        new = _with_waiting(found, approval.token, now)
+        is_locked = read_only_lock(fleet.ref.id, observed.locks) is not None
+        new = found if is_locked else _with_waiting(found, approval.token, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)

@@ -14,7 +14,7 @@ from controller.core.model.autoscale import Override
 from controller.core.model.observed import Removal
 from controller.core.plan import observe_context, plan
 from controller.core.protection.large_removal import is_requested, parse, removal_of
-from providers.base import TagChange
+from providers.base import LockLevel, TagChange
 from providers.operations import SingleDelete
 from tests.harness.running_fleet import RunningFleet, pools, vm
 from tests.harness.scaling_fleet import TARGET, ScalingFleet, autoscale
@@ -370,6 +370,23 @@ def test_lost_vm_approves_no_edit() -> None:
     web.approve()
     web.converge()
     assert len(web.vms) == 4
+
+
+def test_wait_without_room_for_its_tag() -> None:
+    """One pool grows while the scale-in of another waits, although the scale set has no room to record that."""
+    web = RunningFleet(**pools(a=15, b=1), update={"maxSurge": 11})
+    web.write_tags(web.tags | {f"other-{n}": "x" for n in range(tags.TAG_LIMIT - len(web.tags))})
+    web.edit(**pools(a=4, b=3))
+    web.run(5)
+    assert (len(web.vms), web.stalled, web.last.error_messages) == (18, "ApprovalNeeded", ())
+
+
+def test_wait_under_a_read_only_lock() -> None:
+    """No write is tried that the lock would refuse."""
+    web = RunningFleet(replicas=15)
+    web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
+    web.edit(replicas=4)
+    assert (web.one_pass().outcomes, web.stalled) == ((), "ApprovalNeeded")
 
 
 def test_reverted_edit_begins_no_period() -> None:
