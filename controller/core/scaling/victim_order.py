@@ -208,9 +208,22 @@ def _is_substitute(selection: VictimSelection, member: Member) -> bool:
     replaced = selection.by_name.get(name) or selection.restarted.get(name)
     if replaced is None:
         # Of two VMs that were created for the same one, the second is as surplus as any other substitute.
-        are_all_surplus = len(selection.members) - len(selection.doubles) <= selection.pool.count
-        return are_all_surplus and member.name in selection.doubles
-    return is_current(selection, replaced) or not is_current(selection, member)
+        return member.name in selection.doubles and _has_only_substitutes_to_lose(selection)
+    return not _is_newer(selection, member, replaced)
+
+
+def _is_newer(selection: VictimSelection, member: Member, replaced: Member) -> bool:
+    return is_current(selection, member) and not is_current(selection, replaced)
+
+
+def _has_only_substitutes_to_lose(selection: VictimSelection) -> bool:
+    """Whether the doubles are the whole surplus, and none is the successor of a rollout, which ranks by the spread."""
+    vms = selection.by_name
+    return len(vms) - len(selection.doubles) <= selection.pool.count and not any(
+        _is_newer(selection, vms[name], replaced)
+        for name in selection.doubles
+        if (replaced := vms.get(vms[name].instance.tags.get(REPLACES, "")))
+    )
 
 
 def _tier(selection: VictimSelection, member: Member) -> Tier:

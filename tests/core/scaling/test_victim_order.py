@@ -380,15 +380,24 @@ def test_starting_vms_do_not_empty_a_zone() -> None:
             assert (tuple(left), len(made.victims)) == (zones, 4), states
 
 
+def created_for(original: int, serial: int, zone: str) -> Member:
+    """A successor of the VM with the number ``original``."""
+    vm = a_member(serial, zone)
+    tagged = {**vm.instance.tags, REPLACES: a_member(original).name}
+    return replace(vm, instance=replace(vm.instance, tags=tagged))
+
+
 def test_second_successor_is_a_substitute_too() -> None:
     """Of a second successor and another substitute, the spread decides which one keeps a free place."""
-
-    def created_for(original: int, serial: int, zone: str) -> Member:
-        vm = a_member(serial, zone)
-        tagged = {**vm.instance.tags, REPLACES: a_member(original).name}
-        return replace(vm, instance=replace(vm.instance, tags=tagged))
-
     vms = [a_member(3, "3"), created_for(2, 4, "1"), created_for(2, 5, "1"), created_for(4, 6, "2")]
     assert reasons(shrunk(vms, 3, placement=Placement(zones=("1", "2", "3")))) == {
         "web-000005": "another VM has taken the place of web-000002, for which it was created"
     }
+
+
+def test_second_successor_beside_one_of_a_rollout() -> None:
+    """The spread also decides between a second successor and the successor of an outdated VM."""
+    outdated = replace(a_member(3, "3"), fingerprint="old")
+    vms = [outdated, created_for(2, 4, "1"), created_for(2, 5, "2"), created_for(3, 6, "3")]
+    made = shrunk(vms, 3, placement=Placement(zones=("1", "2", "3")))
+    assert list(made.victims) == ["web-000006"]
