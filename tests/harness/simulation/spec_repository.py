@@ -114,6 +114,12 @@ class SpecRepository:
         now = pool.template.document
         return any(one.fingerprint == fingerprint and one.document != now for one in templates)
 
+    def size_removed(self, pool: Pool, size: str) -> bool:
+        """Whether a committed spec had this size, and a pool does not have it."""
+        pools = (earlier for spec in self.known.values() for earlier in spec.pools)
+        known = {choice.name for earlier in pools for choice in earlier.sizes}
+        return size in known - {choice.name for choice in pool.sizes}
+
     def digests_of(self, commit: Commit) -> frozenset[str]:
         """Return the digests of the specs in a commit."""
         if commit.number not in self._digests:

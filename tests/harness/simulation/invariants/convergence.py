@@ -74,7 +74,7 @@ def no_phantom_drift(truth: GroundTruth, reports: Iterable[PassReport]) -> Itera
                 repository.template_changed(pool, part) for part in fingerprints
             )
             vm = truth.world.region.vm(one.instance)
-            changed |= bool(pool and vm and vm.size not in {size.name for size in pool.sizes})
+            changed |= bool(pool and vm and repository.size_removed(pool, vm.size))
             is_moved = one.instance.lower() in truth.moved.keys() | truth.adopted
             if not (changed or is_moved or truth.has_foreign_change(one.instance)):
                 yield f"{one.instance} drifts, but no template was changed"
