@@ -257,7 +257,8 @@ class _Progress:
             return report.ended_at + wait > deadline
         if plan is None or report.violations:
             return self._is_idle(report)
-        if report.changed or report.in_flight or plan.undecided:
+        has_progress = report.changed and not _only_recorded_its_wait(report, plan)
+        if has_progress or report.in_flight or plan.undecided:
             return False
         return report.awaits_approval or self._needs_manual_action(report, plan, deadline)
 
@@ -383,6 +384,13 @@ def _waits_for_gate(report: PassReport, plan: Plan) -> bool:
         or (call.phase is HookPhase.ADMIT and call.member in waiting)
     )
     return any(one and one.result in {HookResult.PENDING, HookResult.DONE} for one in answers)
+
+
+def _only_recorded_its_wait(report: PassReport, plan: Plan) -> bool:
+    """Whether a pass stored that a deletion waits for approval, and nothing that the next one would act on."""
+    has_other_records = plan.leaving is not None or plan.rollout is not None or plan.records
+    is_only_tag = all(outcome.verb is Verb.SETTLE for outcome in report.outcomes)
+    return report.awaits_approval and bool(plan.scaled_in) and is_only_tag and not has_other_records
 
 
 def _waits_for_window(plan: Plan, deadline: datetime) -> bool:

@@ -130,7 +130,7 @@ def test_blocked_fleet_ends_early(
 def test_large_deletion_ends_early() -> None:
     """A deletion that needs approval does not wait for the timeout."""
     done, _ = converge_all(converged_provider(web(40)), web(5), timeout_seconds=86_400)
-    assert (done.end, done.rounds) == (EndReason.BLOCKED, 2)
+    assert (done.end, done.rounds) == (EndReason.BLOCKED, 1)
     assert done.reports[0].awaits_approval
 
 

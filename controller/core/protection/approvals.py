@@ -53,7 +53,12 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
-    return approval(
+    outside = 0 if fleet.absent or fleet.suspended else len(context.by_phase.outside)
+    must_wait = large_removal.must_wait(
+        fleet, context.observed, by_edit, used, now, evicted=evicted
+    )
+    was_large = by_edit > 0 and large_removal.waits_with_removed_pool(fleet, context.observed, used)
+    needed = approval(
         fleet,
         removed,
         members,
@@ -61,11 +66,13 @@ def needed_approval(context: PlanningContext) -> Approval | None:
         now,
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
-        outside=0 if fleet.absent or fleet.suspended else len(context.by_phase.outside),
-        in_large_removal=large_removal.must_wait(
-            fleet, context.observed, by_edit, used, now, evicted=evicted
-        ),
+        outside=outside,
+        in_large_removal=must_wait or (was_large and not outside),
     )
+    if needed and was_large and not needed.holds_scale_in:
+        why = f"{removed + outside} of {members} VMs would be deleted: {needed.why}"
+        return replace(needed, why=why, holds_scale_in=True)
+    return needed
 
 
 def is_scale_in_unapproved(context: PlanningContext) -> bool:

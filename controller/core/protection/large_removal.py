@@ -61,12 +61,14 @@ class ScaleInRecord:
     """The tag ``evenkeel-scaled-in``: the number of VMs ``before`` the deletions that began at ``since``.
 
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
+    ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
     """
 
     before: int = 0
     since: datetime | None = None
     waiting: str = ""
     waiting_since: datetime | None = None
+    with_scale_in: bool = False
 
     def before_now(self, now: datetime) -> int:
         """The number of VMs before the deletions of the latest period; 0 if there were none."""
@@ -75,10 +77,12 @@ class ScaleInRecord:
 
 
 def parse(value: str | None) -> ScaleInRecord:
-    """Parse ``before;since;waiting;waiting_since``. Invalid parts count as missing."""
-    before, since, waiting, waiting_since, *_ = [*(value or "").split(";"), "", "", ""]
+    """Parse ``before;since;waiting;waiting_since``, with ``;+`` for ``with_scale_in``. Invalid parts count as missing."""
+    before, since, waiting, waiting_since, *flags = [*(value or "").split(";"), "", "", ""]
     number = int(before[:6]) if before.isascii() and before.isdigit() else 0
-    return ScaleInRecord(number, parse_time(since), waiting, parse_time(waiting_since))
+    return ScaleInRecord(
+        number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags
+    )
 
 
 def format_record(record: ScaleInRecord) -> str:
@@ -87,7 +91,7 @@ def format_record(record: ScaleInRecord) -> str:
         one.isoformat(timespec="seconds") if one else ""
         for one in (record.since, record.waiting_since)
     )
-    return f"{record.before};{since};{record.waiting};{waiting_since}"
+    return f"{record.before};{since};{record.waiting};{waiting_since}" + ";+" * record.with_scale_in
 
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
@@ -161,6 +165,14 @@ def must_wait(
     return _is_large_in_a_group(Removal(frozenset(), before, removed), observed.others)
 
 
+def waits_with_removed_pool(fleet: Fleet, observed: Observed, used: UsedApprovals) -> bool:
+    """Whether a scale-in was large together with a removed pool when it was first planned."""
+    record, cause = parse(_tags(observed).get(SCALED_IN)), approval_tokens.Cause.POOL_REMOVED
+    return record.with_scale_in and record.waiting == approval_tokens.deletion_token(
+        fleet, used.count, cause
+    )
+
+
 def new_tag_value(
     fleet: Fleet, observed: Observed, approval: Approval | None, now: datetime, *, deleted: int
 ) -> str:
@@ -174,20 +186,24 @@ def new_tag_value(
         new = ScaleInRecord()
     elif approval is not None and waits:
         is_locked = read_only_lock(fleet.ref.id, observed.locks) is not None
-        new = found if is_locked else _with_waiting(found, approval.token, now)
+        new = found if is_locked else _with_waiting(found, approval, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
         new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
     else:
-        new = replace(found, waiting="", waiting_since=None)
+        new = ScaleInRecord(found.before, found.since)
     return format_record(new) if new != found else ""
 
 
-def _with_waiting(found: ScaleInRecord, token: str, now: datetime) -> ScaleInRecord:
-    if found.waiting == token and found.waiting_since is not None:
-        return found
-    return replace(found, waiting=token, waiting_since=now.replace(microsecond=0))
+def _with_waiting(found: ScaleInRecord, approval: Approval, now: datetime) -> ScaleInRecord:
+    since = found.waiting_since if found.waiting == approval.token else None
+    return replace(
+        found,
+        waiting=approval.token,
+        waiting_since=since or now.replace(microsecond=0),
+        with_scale_in=approval.removes_pool and approval.holds_scale_in,
+    )
 
 
 def _with_deletion(found: ScaleInRecord, members: int, now: datetime) -> ScaleInRecord:

@@ -389,6 +389,21 @@ def test_wait_under_a_read_only_lock() -> None:
     assert (web.one_pass().outcomes, web.stalled) == ((), "ApprovalNeeded")
 
 
+@pytest.mark.parametrize("pool", ["a", "b"])
+def test_loss_beside_removed_pool_approves_nothing(pool: str) -> None:
+    """A scale-in that is large only with a removed pool still waits after the loss of a VM, also of the last one of that pool."""
+    web = RunningFleet(**pools(a=14, b=1, c=1))
+    web.edit(**pools(a=4, c=1))
+    web.one_pass()
+    lost = next(name for name, record in web.vms.items() if record.tags[tags.POOL] == pool)
+    web.by_hand(lost, SingleDelete())
+    assert web.stalls_of_single_passes(3) == ["ApprovalNeeded"] * 3
+    assert not web.sent("delete")
+    web.approve()
+    web.converge()
+    assert len(web.vms) == 5
+
+
 def test_reverted_edit_begins_no_period() -> None:
     """Two scale-ins add up although the 30 minutes after an edit that removed nothing end between them."""
 
