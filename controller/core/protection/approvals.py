@@ -67,12 +67,14 @@ def needed_approval(context: PlanningContext) -> Approval | None:
         cause=Cause.AUTOSCALE if has_open_edit(fleet, context.observed) else Cause.REQUESTED,
         adopted=adoption.surplus(context),
         outside=outside,
-        in_large_removal=must_wait or (was_large and not outside),
+        in_large_removal=must_wait,
     )
-    if needed and was_large and not needed.holds_scale_in:
-        why = f"{removed + outside} of {members} VMs would be deleted: {needed.why}"
-        return replace(needed, why=why, holds_scale_in=True)
-    return needed
+    if not was_large or (needed and needed.holds_scale_in):
+        return needed
+    # The token stays the same without the VMs of the pool, because a person may be about to give it.
+    reason = needed.why if needed else "the edit was large with the pool that it removes"
+    why = f"{removed + outside} of {members} VMs would be deleted: {reason}"
+    return replace(approval_for(fleet, Cause.POOL_REMOVED, why, used, now), removes_pool=True)
 
 
 def is_scale_in_unapproved(context: PlanningContext) -> bool:

@@ -404,6 +404,22 @@ def test_loss_beside_removed_pool_approves_nothing(pool: str) -> None:
     assert len(web.vms) == 5
 
 
+@pytest.mark.parametrize("passes", [0, 2])
+def test_token_outlasts_the_removed_pool(passes: int) -> None:
+    """The token that was shown for the edit still approves it after the last VM of the removed pool is lost."""
+    web = RunningFleet(**pools(a=14, b=1, c=1))
+    web.edit(**pools(a=4, c=1))
+    web.one_pass()
+    token = web.plan.approval.token
+    lost = next(name for name, record in web.vms.items() if record.tags[tags.POOL] == "b")
+    web.by_hand(lost, SingleDelete())
+    web.stalls_of_single_passes(passes)
+    web.metadata["annotations"] = {"evenkeel/approve": token}
+    web.edit()
+    web.converge(20)
+    assert len(web.vms) == 5
+
+
 def test_reverted_edit_begins_no_period() -> None:
     """Two scale-ins add up although the 30 minutes after an edit that removed nothing end between them."""
 
