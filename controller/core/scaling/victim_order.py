@@ -208,7 +208,8 @@ def _is_substitute(selection: VictimSelection, member: Member) -> bool:
     replaced = selection.by_name.get(name) or selection.restarted.get(name)
     if replaced is None:
         # Of two VMs that were created for the same one, the second is as surplus as any other substitute.
-        return member.name in selection.doubles and _has_only_substitutes_to_lose(selection)
+        is_second = bool(name) and member.name in selection.doubles
+        return is_second and _has_only_substitutes_to_lose(selection)
     return not _is_newer(selection, member, replaced)
 
 

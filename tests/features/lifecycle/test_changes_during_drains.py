@@ -654,7 +654,8 @@ def test_spot_double_goes_before_regular_double() -> None:
 
 def test_spot_substitute_goes_before_regular_one() -> None:
     """If only one of two substitutes is surplus, ``baseRegular`` keeps the Regular one."""
-    web = RunningFleet(replicas=5, spot={"baseRegular": 2})
+    uneven = {"zones": ["1", "2", "3"], "maxSkew": 2}
+    web = RunningFleet(replicas=5, spot={"baseRegular": 2}, placement=uneven)
     for substitute, original in ((vm(2), vm(4)), (vm(3), vm(5))):
         web.by_hand(substitute, TagChange({tags.REPLACES: original}))
 
