@@ -107,8 +107,9 @@ def surplus_has_failed(
     if not going:
         return False
     after = context_without(going)
-    # This plan records the wait, and that outlasts smaller numbers.
-    return not (needed_approval(after) or requested_removal(after))
+    # This plan records the wait. Except for an adoption, that outlasts smaller numbers.
+    is_lasting = not adoption.surplus(context) or context.observed.others
+    return not (needed_approval(after) or (is_lasting and requested_removal(after)))
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

@@ -275,9 +275,9 @@ def test_request_for_stopped_vm_stalls_last() -> None:
     web.until(lambda: web.stalled == "SwitchedOff", 10)
 
 
-@pytest.mark.parametrize(("replicas", "stall"), [(3, None), (2, "ApprovalNeeded")])
-def test_edit_is_large_by_hung_creation(replicas: int, stall: str | None) -> None:
-    """An edit stalls its fleet only if it still needs an approval once a hung creation is deleted."""
+@pytest.mark.parametrize("replicas", [3, 2])
+def test_edit_is_large_by_hung_creation(replicas: int) -> None:
+    """An edit that has asked for an approval stalls its fleet at once, and still waits when a hung creation is deleted."""
     web = RunningFleet(replicas=13)
     web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 1, at=web.region.clock.elapsed),))
     web.edit(replicas=14)
@@ -285,8 +285,9 @@ def test_edit_is_large_by_hung_creation(replicas: int, stall: str | None) -> Non
     web.skip(60)
     web.edit(replicas=replicas)
     assert web.one_pass().awaits_approval
-    assert web.stalled == stall
-    assert stall_before(web, lambda: web.last.converged) == stall
+    assert web.stalled == "ApprovalNeeded"
+    web.run(30)
+    assert (web.stalled, web.names("delete")) == ("ApprovalNeeded", [vm(14)])
 
 
 def test_restart_of_two_voters_stalls_last() -> None:
