@@ -56,6 +56,20 @@ def test_pause_outlasts_lost_tags(tmp_path: Path) -> None:
     run_from_git(tmp_path, story, 3)
 
 
+def test_resume_right_after_lost_tags(tmp_path: Path) -> None:
+    """A resume ends a pause that the daemon has not written again yet."""
+
+    async def story(site: Site) -> None:
+        await site.call("pause", reason="audit")
+        site.edit("replicas: 3", "replicas: 1")
+        await site.setup.host.sleep(600)
+        await write_tags(site, {"cost-center": "7"})
+        await site.call("resume")
+        await site.setup.until(lambda: len(site.vms()) == 1)
+
+    run_from_git(tmp_path, story, 3)
+
+
 def test_pause_stops_a_planned_deletion(tmp_path: Path) -> None:
     """A pass that has planned a scale-in deletes nothing if the fleet was paused since."""
 

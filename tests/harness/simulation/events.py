@@ -84,6 +84,7 @@ class Events:
         self.latest_image = f"{self._edits}.0.0"
         self._before: dict[str, tuple[Version, ...]] = {}
         self._skipped: set[str] = set()
+        self._paused: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
         self.happened: set[Event] = set()
         self.promoted: set[tuple[str, tuple[str, str]]] = set()
@@ -492,11 +493,19 @@ class Events:
         return True
 
     def _toggle_pause_tag(self, ref: ScaleSetRef) -> None:
+        if tags.PAUSE in self._world.checker.tags_of(ref):
+            self._resume(ref)
+            return
         pause = Intervention(PAUSED, "ops", "an audit", self._world.region.clock.now, "")
-        self._write(ref, tags.PAUSE, "" if self._has_pause_tag(ref) else pause.text)
+        self._write(ref, tags.PAUSE, pause.text)
+        self._paused.add(ref.name)
 
-    def _has_pause_tag(self, ref: ScaleSetRef) -> bool:
-        return tags.PAUSE in self._world.checker.tags_of(ref)
+    def _resume(self, ref: ScaleSetRef) -> None:
+        """Like the action, leave the name of the fleet. Otherwise a daemon takes the pause for lost, and writes it again."""
+        self._paused.discard(ref.name)
+        if tags.FLEET not in self._world.checker.tags_of(ref):
+            self._write(ref, tags.FLEET, ref.name)
+        self._write(ref, tags.PAUSE, "")
 
     def _stop(self, ref: ScaleSetRef) -> bool:
         world, context = self._world, self._context(ref)
@@ -591,8 +600,9 @@ class Events:
         world.workload.silent_since = inf
         for desired in stopped:
             world.actors.commit_spec(replace(desired, is_paused=False, direction=""))
-        for ref in filter(self._has_pause_tag, world.refs):
-            self._toggle_pause_tag(ref)
+        for ref in world.refs:
+            if ref.name in self._paused or tags.PAUSE in world.checker.tags_of(ref):
+                self._resume(ref)
         if has_skipped:
             self._publish(self._next_image())
 
