@@ -312,12 +312,15 @@ class DesiredFleet:
         if off:
             schedules.append({"name": "night", "running": off["running"]} | _period(off, "from"))
         more = self.traits.fallback if self.has_metrics else None
+        learns = self.has_metrics and self.traits.past_load > 0
+        names = ["load"] * self.has_metrics + ["requests"] * learns
         return _given(
             schedules=schedules,
             fallbackReplicas=more is not None and max(1, replicas + more),
             minReplicas=min(replicas, 2),
             maxReplicas=replicas + HEADROOM,
-            metrics=self.has_metrics and [{"name": "load", "targetPerMember": LOAD_PER_VM}],
+            metrics=[{"name": name, "targetPerMember": LOAD_PER_VM} for name in names],
+            learnWeeks=learns and 2,
             algorithm=self.traits.autoscale,
             stabilizationMinutes=5,
             warm={"members": self.traits.warm} if self.traits.warm else None,

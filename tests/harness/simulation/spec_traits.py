@@ -57,6 +57,7 @@ class Traits:
         on_delete: ``update.type`` is ``OnDelete``.
         promotions: People promote rollouts.
         monitored: The spec has ``dataCollectionRules``.
+        past_load: The spec has ``learnWeeks``, and in past weeks each pool needed this many VMs.
     """
 
     quorum: str = ""
@@ -123,6 +124,7 @@ class Traits:
     on_delete: bool = False
     promotions: bool = False
     monitored: bool = False
+    past_load: int = 0
 
     @property
     def names(self) -> list[str]:
@@ -311,6 +313,7 @@ _DRAWN_APART = {
     "on_delete": Feature(0.05, _on, ("update",)),
     "promotions": Feature(0.05, _on, ("update",)),
     "monitored": Feature(0.05, _on),
+    "past_load": Feature(0.05, _one_of(2, 4, 5), ("autoscale",)),
 }
 """Each has random numbers of its own, so that a new one changes only the runs that get it."""
 FEATURES = _DRAWN_TOGETHER | _DRAWN_APART

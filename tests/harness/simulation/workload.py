@@ -1,4 +1,4 @@
-"""The load on the fleets of a run and the jobs on their VMs, as files that the daemon reads as metrics."""
+"""The load on the fleets of a run and the jobs on their VMs, as metrics in files and in Azure Monitor."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 from controller.engine.hooks.hook_definition import HookDefinition
 from controller.engine.metric_sources.definition import MetricDefinition, SourceKind
 from controller.engine.metric_sources.sampler import MetricSettings
+from providers.simulated.world.scenario import MetricValue
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.moments import first_name
-from tests.harness.simulation.spec_text import LOAD_PER_VM, RENAMED
+from tests.harness.simulation.spec_text import BACKEND_POOL, LOAD_PER_VM, RENAMED
 
 if TYPE_CHECKING:
     from providers.base import ScaleSetRef
@@ -19,6 +20,14 @@ if TYPE_CHECKING:
 
 _STEP_SECONDS = 60.0
 _BUSY_SHARE = 0.25
+_BALANCER, _REQUESTS = BACKEND_POOL.partition("/backendAddressPools/")[0], "SYNCount"
+_DAY = 86_400.0
+
+
+def in_azure_monitor(past_load: int) -> tuple[MetricValue, ...]:
+    """Return a metric that needed this many VMs in past weeks, and has needed one since yesterday."""
+    past = MetricValue(_REQUESTS, past_load * LOAD_PER_VM, since=-30 * _DAY)
+    return (past, MetricValue(_REQUESTS, LOAD_PER_VM / 2, since=-_DAY)) if past_load else ()
 
 
 class Workload:
@@ -39,12 +48,17 @@ class Workload:
         access = HookDefinition(directory=self._world.directory)
         load = MetricDefinition(SourceKind.FILE, access, "load-{fleet}-{pool}.json")
         jobs = MetricDefinition(SourceKind.FILE, access, "jobs-{fleet}.json", per_member="members")
-        return MetricSettings({"load": load, "jobs": jobs})
+        requests = MetricDefinition(SourceKind.AZURE_MONITOR, access, _BALANCER, _REQUESTS)
+        return MetricSettings({"load": load, "jobs": jobs, "requests": requests})
 
     def need(self, ref: ScaleSetRef, pool: str) -> int:
         """Return how many VMs the load of a pool needs. A mistake in a spec does not change that."""
         intended = self._world.people.intended(ref)
         return max(0, intended.numbers.get(first_name(pool), 0) + self.extra.get(ref.name, 0))
+
+    def expected(self, ref: ScaleSetRef, pool: str) -> int:
+        """Return the same, or what the pool needed in past weeks if that is more."""
+        return max(self.need(ref, pool), self._world.options.traits.past_load)
 
     async def run(self) -> None:
         """Start and end jobs, and publish the metrics, until cancelled."""

@@ -74,7 +74,7 @@ from tests.harness.simulation.spec_text import (
     with_replicas,
 )
 from tests.harness.simulation.trace import Record
-from tests.harness.simulation.workload import Workload
+from tests.harness.simulation.workload import Workload, in_azure_monitor
 
 if TYPE_CHECKING:
     from controller.core.requeue.schedule import NextPass, PassSummary, Resync
@@ -134,7 +134,11 @@ class World:
         self.rng = random.Random(f"world {options.seed}")
         self.record = Record()
         clock = virtual.LoopTime(START)
-        self._no_faults = Scenario(list_lag=options.list_lag, page_size=_PAGE if options.arm else 0)
+        self._no_faults = Scenario(
+            list_lag=options.list_lag,
+            page_size=_PAGE if options.arm else 0,
+            metrics=in_azure_monitor(options.traits.past_load),
+        )
         self.region = SimulatedRegion(RegionWorld(clock, SeededRng(options.seed), self._no_faults))
         self.last_late_arrival = 0.0
         self._arm = EmulatedArm(self) if options.arm else None

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core import plan
-from controller.core.autoscale import decide
+from controller.core.autoscale import decide, demand
 from controller.core.cleanup import owned_by_deleted
 from controller.core.companions import data_collection
 from controller.core.cost import affordable
@@ -122,6 +122,12 @@ BUGS: Mapping[str, Bug] = {
         "a pool keeps its count while its metric is missing",
         ((decide, "_minimum", _without_fallback),),
         runs_with(having="fallback = 2"),
+        breaks=("I45",),
+    ),
+    "past-weeks-ignored": Bug(
+        "a pool does not prepare for the load of past weeks",
+        ((demand, "learned_demand", nothing),),
+        runs_with(having="past_load = 5"),
         breaks=("I45",),
     ),
     "gone-hooks-skipped": Bug(

@@ -210,7 +210,7 @@ def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator
     least, most = pool.replicas, pool.replicas
     if rules:
         has_daemon = bool(world.options.controllers and rules.metrics)
-        need = world.workload.need(fleet.ref, pool.name) if has_daemon else 0
+        need = world.workload.expected(fleet.ref, pool.name) if has_daemon else 0
         # The autoscaler tolerates a tenth above its target.
         least, most = (
             max(rules.min_replicas, min(need - need // 10, rules.max_replicas)),
