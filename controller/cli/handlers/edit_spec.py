@@ -22,6 +22,7 @@ from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.plan_text import plan_text
 from controller.cli.output.screen import legible
 from controller.cli.output.suggested_command import suggested_command
+from controller.core.model.interventions import may_have_lost_pause
 from controller.engine.actions.requests import ActionError, BadRequestError
 from controller.engine.actions.spec_changes import EditRecorder
 from controller.engine.system import event_loop
@@ -49,6 +50,10 @@ COMMIT_NOTE = (
     "a daemon reads commits, not edited files."
 )
 _MAY_BE_RESUMED = "The scale set cannot be read. If the fleet was resumed through a daemon, it is not paused; repeat this command later."
+_MAY_BE_PAUSED = (
+    "The scale set has no tags of Evenkeel. If it has lost them during a pause, "
+    "the daemon pauses the fleet again in its next pass; repeat this command then."
+)
 
 
 @contextmanager
@@ -81,6 +86,8 @@ def edit_spec(options: CommandOptions, fleet: Fleet, change: SpecChange) -> int:
     notes = [*planned.approval_notes(), *_next_steps(options, edit, planned)]
     if change.action == "pause" and not edit.is_change and planned.result.errors:
         notes.append(_MAY_BE_RESUMED)
+    if change.action == "resume" and _may_have_lost_pause(planned):
+        notes.append(_MAY_BE_PAUSED)
     if printer.output != "text":
         printer.document(
             {
@@ -98,6 +105,12 @@ def edit_spec(options: CommandOptions, fleet: Fleet, change: SpecChange) -> int:
         print_notes(list(_summary(edit.fleet, planned)), printer)
     print_notes(notes, printer)
     return Exit.DONE
+
+
+def _may_have_lost_pause(planned: Preview) -> bool:
+    """Only a daemon remembers such a pause, so a command cannot end it."""
+    seen = (report.observed for report in planned.result.reports)
+    return any(observed and may_have_lost_pause(observed) for observed in seen)
 
 
 def _print_edit(options: CommandOptions, change: SpecChange, edit: SpecEdit) -> None:

@@ -102,10 +102,16 @@ def pause_to_keep(observed: Observed) -> str:
     return tags[PAUSE] if found and found.what != RESUMED and FLEET in tags else ""
 
 
+def may_have_lost_pause(observed: Observed) -> bool:
+    """Whether the scale set has neither a pause nor the name that a resumption would have left."""
+    found = observed.scale_set
+    return found is not None and FLEET not in found.tags and PAUSE not in found.tags
+
+
 def with_kept_pause(fleet: Fleet, observed: Observed, kept: str) -> Observed:
     """Give a scale set that has lost the tags of Evenkeel the pause that it had, so that only a person ends one."""
     found = observed.scale_set
-    if not kept or found is None or FLEET in found.tags or PAUSE in found.tags:
+    if not (kept and found and may_have_lost_pause(observed)):
         return observed
     tags = {**found.tags, FLEET: fleet.name, PAUSE: kept}
     return replace(observed, scale_set=replace(found, tags=tags), has_lost_pause=True)

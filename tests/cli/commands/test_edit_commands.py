@@ -255,3 +255,15 @@ def test_pause_in_a_tag_is_resumed(shell: Shell) -> None:
     assert "While the fleet is paused" in shell.run("scale", "web", "--replicas", "4").out
     assert shell.run("resume", "web").out.startswith("resume web: recorded")
     assert "is not paused" in shell.run("resume", "web").err
+
+
+@pytest.mark.parametrize("in_spec", [False, True])
+def test_resume_after_lost_tags(shell: Shell, *, in_spec: bool) -> None:
+    """If the scale set has lost its tags, and only then, resume says that a daemon may pause the fleet again."""
+    fleet = RunningFleet.create(shell)
+    assert "pauses the fleet again" not in str(shell.run("resume", "web", "-o", "json").document)
+    if in_spec:
+        shell.run("pause", "web")
+    fleet.change_tags(lambda _: {"cost-center": "7"})
+    said = shell.run("resume", "web", "-o", "json").document
+    assert (said["changed"], "pauses the fleet again" in said["notes"][-1]) == (in_spec, True)
