@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.model import tags
 from controller.core.model.tags import MANAGER, TOMBSTONE
 from controller.core.protection.locks import deletion_lock
 from providers.base import ScaleSetRequest
@@ -80,12 +81,18 @@ def guard_accepts_plan(report: PassReport) -> Iterator[str]:
 
 
 def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
-    """I9: more than ten VMs and 30 % are deleted for one spec only after an approval."""
+    """I9: more than ten VMs and 30 % are deleted for one spec only after an approval.
+
+    The additional VMs of an operation are part of its budget. They need none, as long as the VMs that they stood in for stay.
+    """
     intent = change.intent
     if intent is None or intent.fleet is None:
         return
     plan = truth.world.explicit_by_plan.setdefault(intent.plan, set())
-    plan |= {n for n, why in intent.reasons.items() if why in {"ScaleIn", "Tombstone"}}
+    staying = {vm.name for vm in truth.active_members(change.ref)} - intent.reasons.keys()
+    helpers = {vm.name for vm in truth.members(change.ref) if vm.tags.get(tags.REPLACES) in staying}
+    asked = {name for name, why in intent.reasons.items() if why in {"ScaleIn", "Tombstone"}}
+    plan |= asked if intent.fleet.absent else asked - helpers
     active = len(truth.active_members(change.ref))
     too_many = len(plan) > 10 and len(plan) * 100 > 30 * (active + len(plan))
     if too_many and truth.world.approved(intent.fleet):

@@ -745,7 +745,9 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     Each lost VM may have moved: its zone has one less, and another one more. If the count falls at the end of an override, so
     may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md.
     """
-    moved = len(it.world.checker.lost_vms(it.fleet, it.now))
+    # A migration is remembered while its first VMs are still being created.
+    never_worked = before.members.keys() - it.world.checker.began_to_work.keys()
+    moved = len(it.world.checker.lost_vms(it.fleet, it.now) | never_worked)
     early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
     unreplaced = min(early, limits_of(it.fleet, None).missing) if it.world.events.overrides else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
