@@ -58,7 +58,7 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
 
 
 def _is_possible(context: PlanningContext, wanted: PoolVersion, member: Member) -> bool:
-    had = _templates_of(context, member)
+    had = templates_of(context, member)
     fits = len(_changing_to(member, wanted.template)) <= VALUE_LIMIT
     return (
         members.has_size(wanted, member)
@@ -68,7 +68,7 @@ def _is_possible(context: PlanningContext, wanted: PoolVersion, member: Member) 
     )
 
 
-def _templates_of(context: PlanningContext, member: Member) -> list[Template]:
+def templates_of(context: PlanningContext, member: Member) -> list[Template]:
     """Return the templates of which a VM may have parts; none if one of them is unknown."""
     known = context.observed.versions
     found = [versions.find_template(known, one) for one in versions.fingerprints_of(member)]
@@ -101,7 +101,7 @@ def next_request(context: PlanningContext, member: Member, wanted: Template, sen
     if member.fingerprint != changing:
         return Request("begin the update", TagChange({TEMPLATE: changing}), is_first=True)
     last = Request("record the new template", TagChange({TEMPLATE: wanted.fingerprint}))
-    requests = (*_differences(_templates_of(context, member), wanted), last)
+    requests = (*_differences(templates_of(context, member), wanted), last)
     return requests[min(sent, len(requests) - 1)]
 
 

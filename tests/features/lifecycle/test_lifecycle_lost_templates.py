@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import pytest
 
 from controller.core.model import tags
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from providers.errors import Transient
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
+
+if TYPE_CHECKING:
+    from providers.base import ScaleSetRef
 
 pytestmark = pytest.mark.slow
 
@@ -178,3 +182,32 @@ def test_extensions_after_lost_tags() -> None:
     web.write_tags({})
     web.run(10)
     assert web.names("install") == [vm(2)]
+
+
+class _UnreadableStore(MemoryTemplateStore):
+    async def read(self, _ref: ScaleSetRef) -> NoReturn:
+        raise Transient("ServerBusy", "try again")
+
+
+def _edited_in_place(store: MemoryTemplateStore) -> RunningFleet:
+    """Return a fleet with `replace: Never` and new user data, in a new process that has this store."""
+    web = RunningFleet(update=quick(replace="Never"), template=template(userData={"inline": "a"}))
+    web.services = replace(web.services, templates=store)
+    web.new_process()
+    web.edit(template=template(userData={"inline": "b"}))
+    web.run(5)
+    return web
+
+
+def test_lost_template_is_named_for_replace_never() -> None:
+    """If an edit needs new VMs only because the earlier template is lost, the stall says so."""
+    web = _edited_in_place(MemoryTemplateStore())
+    assert (web.requests, web.stalled) == ([], "NeedsReplacement")
+    assert "is not stored here, so no change in place is possible" in web.said
+
+
+def test_unreadable_store_asks_for_no_replacement() -> None:
+    """While the earlier template cannot be read, nobody is told to allow replacements."""
+    web = _edited_in_place(_UnreadableStore())
+    assert (web.waits, web.stalled) == ({"TemplateUnknown"}, None)
+    assert "update.replace" not in web.said
