@@ -13,11 +13,12 @@ from controller.core.model.snapshots import parse_serials
 from controller.core.model.tag_values import joined
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.core.rollout.progress import Pause, State
+from controller.core.rollout.rollout_notes import NOT_STORED
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
 from tests.harness.simulation.moments import version_of, with_latest_image
-from tests.harness.simulation.options import Event
+from tests.harness.simulation.options import Coordination, Event
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
@@ -186,8 +187,16 @@ class Ending:
             earlier = self._stalls.get(ref.name)
             if earlier and earlier.status.desired != report.status.desired:
                 del self._stalls[ref.name]
+            if self._is_left_to_other_process(report):
+                continue
             if outcomes.claims_stall(report, follows_load=bool(world.options.traits.autoscale)):
                 self._stalls[ref.name] = report
+
+    def _is_left_to_other_process(self, report: PassReport) -> bool:
+        """Without leases, a process cannot know that another has the template for a change in place: docs/concepts/leases.md."""
+        stalled = outcomes.condition(report, "Stalled")
+        lacks_template = stalled.reason == "NeedsReplacement" and NOT_STORED in stalled.message
+        return lacks_template and self._world.options.coordination is Coordination.NONE
 
     def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:
         """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
