@@ -32,10 +32,6 @@ _EXPIRY_SPREAD = 0.2
 _NEVER = Blocked(
     Prevented.NEEDS_REPLACEMENT, "only a new VM can get this change, and update.replace is Never"
 )
-_NOT_IN_PLACE = Blocked(
-    Prevented.NEEDS_REPLACEMENT,
-    "the earlier template is not stored here, so no change in place is possible, and update.replace is Never",
-)
 
 
 def find_outdated(context: PlanningContext) -> Iterator[Candidate]:
@@ -80,7 +76,9 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
             its_why = adopted.why_outdated(context, pool, progress, member) or restarted
         found = Candidate(member, Reason.DRIFTED, its_why, action, is_scheduled=is_scheduled)
         if is_never and action is Action.REPLACE:
-            found = _never_replaced(context, found)
+            is_unknown = in_place.lacks_template(context, pool, progress, member)
+            never = _without_template(context, member) if is_unknown else _NEVER
+            found = found.hindered(never, Effect.FORBIDS, needs_person=never.until is None)
         # Only the end of its change shows whether the template has broken a VM.
         is_awaited = common and common[0].reason is Prevented.NOT_SERVING
         if common and not (is_awaited and members.is_half_changed(member)):
@@ -90,13 +88,15 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
         yield found
 
 
-def _never_replaced(context: PlanningContext, found: Candidate) -> Candidate:
-    """Forbid a replacement. Without the template of the VM, nobody knows whether the edit needs one."""
-    if found.member.adopted or in_place.templates_of(context, found.member):
-        return found.hindered(_NEVER, Effect.FORBIDS, needs_person=True)
-    if context.observed.versions_error:
-        return found.hindered(sources.unknown_template(context), Effect.FORBIDS)
-    return found.hindered(_NOT_IN_PLACE, Effect.FORBIDS, needs_person=True)
+def _without_template(context: PlanningContext, member: Member) -> Blocked:
+    """Return why a VM that may not be replaced is not changed in place either. Another process may have the template."""
+    record = context.disruption_records.get(member.name)
+    if record and record.action is Action.UPDATE and record.acted_at:
+        end = record.acted_at + failures.progress_deadline(context.fleet)
+        if context.now < end:
+            return Blocked(Prevented.IN_PROGRESS, "it is being changed in place", until=end)
+    unknown = sources.unknown_template(context)
+    return replace(unknown, detail=f"update.replace is Never, and {unknown.detail}")
 
 
 def _is_being_replaced(context: PlanningContext, member: Member) -> bool:

@@ -42,14 +42,11 @@ class Request:
 def action_for(context: PlanningContext, pool: Pool, progress: Progress, member: Member) -> Action:
     """Return whether an outdated VM is updated in place or replaced."""
     wanted = members.wanted_version(context, pool, progress)
-    is_restarted = (serial_of(member.name) or 0) < progress.oldest
-    if wanted is None or is_restarted or context.fleet.update.replace is ReplacePolicy.ALWAYS:
+    if wanted is None or context.fleet.update.replace is ReplacePolicy.ALWAYS:
         return Action.REPLACE
-    if member.adopted or created_from(wanted.template, member.fingerprint):
+    if _needs_new_vm_anyway(context, pool, progress, member):
         return Action.REPLACE
-    if members.has_bad_image(context, pool, progress, member):
-        return Action.REPLACE
-    key = (action_for, id(wanted.template), pool.name, member.fingerprint, member.instance.size)
+    key = (action_for, id(wanted.template), pool.name, member.fingerprint)
     is_possible = context.cached(key, lambda facts: _is_possible(facts, wanted, member))
     # Extensions need a running VM.
     if is_possible and classify(member.instance, context.now) is not Phase.FAILED:
@@ -57,18 +54,38 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
     return Action.REPLACE
 
 
-def _is_possible(context: PlanningContext, wanted: PoolVersion, member: Member) -> bool:
-    had = templates_of(context, member)
-    fits = len(_changing_to(member, wanted.template)) <= VALUE_LIMIT
-    return (
-        members.has_size(wanted, member)
-        and fits
-        and bool(had)
-        and all(_fixed(one) == _fixed(wanted.template) for one in had)
+def lacks_template(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether a VM might be updated in place if its template and the wanted one were known."""
+    if _needs_new_vm_anyway(context, pool, progress, member):
+        return False
+    wanted = members.wanted_version(context, pool, progress)
+    return wanted is None or not _templates_of(context, member)
+
+
+def _needs_new_vm_anyway(
+    context: PlanningContext, pool: Pool, progress: Progress, member: Member
+) -> bool:
+    """Whether something other than the difference of two templates rules out a change in place."""
+    is_restarted = (serial_of(member.name) or 0) < progress.oldest
+    if is_restarted or member.adopted or not member.fingerprint:
+        return True
+    wanted = members.wanted_version(context, pool, progress)
+    return wanted is not None and (
+        created_from(wanted.template, member.fingerprint)
+        or not members.has_size(wanted, member)
+        or members.has_bad_image(context, pool, progress, member)
     )
 
 
-def templates_of(context: PlanningContext, member: Member) -> list[Template]:
+def _is_possible(context: PlanningContext, wanted: PoolVersion, member: Member) -> bool:
+    had = _templates_of(context, member)
+    fits = len(_changing_to(member, wanted.template)) <= VALUE_LIMIT
+    return fits and bool(had) and all(_fixed(one) == _fixed(wanted.template) for one in had)
+
+
+def _templates_of(context: PlanningContext, member: Member) -> list[Template]:
     """Return the templates of which a VM may have parts; none if one of them is unknown."""
     known = context.observed.versions
     found = [versions.find_template(known, one) for one in versions.fingerprints_of(member)]
@@ -101,7 +118,7 @@ def next_request(context: PlanningContext, member: Member, wanted: Template, sen
     if member.fingerprint != changing:
         return Request("begin the update", TagChange({TEMPLATE: changing}), is_first=True)
     last = Request("record the new template", TagChange({TEMPLATE: wanted.fingerprint}))
-    requests = (*_differences(templates_of(context, member), wanted), last)
+    requests = (*_differences(_templates_of(context, member), wanted), last)
     return requests[min(sent, len(requests) - 1)]
 
 

@@ -189,25 +189,30 @@ class _UnreadableStore(MemoryTemplateStore):
         raise Transient("ServerBusy", "try again")
 
 
-def _edited_in_place(store: MemoryTemplateStore) -> RunningFleet:
-    """Return a fleet with `replace: Never` and new user data, in a new process that has this store."""
+@pytest.mark.parametrize("is_rollback", [False, True])
+@pytest.mark.parametrize(
+    ("store", "why"),
+    [(MemoryTemplateStore, "is not stored here"), (_UnreadableStore, "cannot be read")],
+)
+def test_replace_never_names_the_template(store: type, why: str, *, is_rollback: bool) -> None:
+    """A change in place that lacks the earlier template does not claim to need new VMs."""
     web = RunningFleet(update=quick(replace="Never"), template=template(userData={"inline": "a"}))
-    web.services = replace(web.services, templates=store)
-    web.new_process()
     web.edit(template=template(userData={"inline": "b"}))
+    if is_rollback:
+        web.converge()
+        web.command("undo")
+    web.services = replace(web.services, templates=store())
+    web.new_process()
+    web.forget()
+    web.run(15)
+    assert (web.requests, web.stalled) == ([], "RolloutStuck")
+    assert f"update.replace is Never, and the earlier template {why}" in web.said
+
+
+def test_other_size_needs_new_vms_anyway() -> None:
+    """A lost template is not blamed if the edit also changes the size."""
+    web = RunningFleet(update=quick(replace="Never"), template=template(userData={"inline": "a"}))
+    _lose_templates(web)
+    web.edit(template=template(userData={"inline": "b"}), sizes=["Standard_D2as_v5"])
     web.run(5)
-    return web
-
-
-def test_lost_template_is_named_for_replace_never() -> None:
-    """If an edit needs new VMs only because the earlier template is lost, the stall says so."""
-    web = _edited_in_place(MemoryTemplateStore())
-    assert (web.requests, web.stalled) == ([], "NeedsReplacement")
-    assert "is not stored here, so no change in place is possible" in web.said
-
-
-def test_unreadable_store_asks_for_no_replacement() -> None:
-    """While the earlier template cannot be read, nobody is told to allow replacements."""
-    web = _edited_in_place(_UnreadableStore())
-    assert (web.waits, web.stalled) == ({"TemplateUnknown"}, None)
-    assert "update.replace" not in web.said
+    assert web.stalled == "NeedsReplacement"

@@ -273,6 +273,25 @@ def test_change_in_place_ends(seed: int, *, are_daemons: bool) -> None:
     assert 1 <= len(web.sent("create")) <= 2
 
 
+def test_replace_never_waits_for_the_other() -> None:
+    """The process without the earlier template is stalled, except while the other is changing a VM in place."""
+    update = quick(0, replace="Never")
+    web = RunningFleet(replicas=2, update=update, template=with_user_data("a"))
+    first, second = two(web, 0, are_daemons=True)
+    web.edit(template=with_user_data("b"))
+
+    def is_stalled() -> bool:
+        conditions = asyncio.run(second.one_pass()).status.conditions
+        return any(one.type == "Stalled" and one.status == "True" for one in conditions)
+
+    run(web, (second,), 0, minutes=1)
+    assert is_stalled()
+    run(web, (first,), 0, minutes=1)
+    assert (web.kinds(vm(1)), is_stalled()) == (["tag"], False)
+    run(web, (first, second), 0, minutes=18)
+    assert (web.preview().converged, web.sent("create", "delete")) == (True, [])
+
+
 @SEEDS
 def test_rollout_keeps_its_budget(seed: int, *, are_daemons: bool) -> None:
     """A rollout with drains creates one VM for each old one; no request exceeds the surge or takes a VM too many out of service."""

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.disruption_records import read_records
 from controller.core.model import tags
 from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.disruptions import Stage
@@ -14,6 +16,7 @@ from controller.core.model.tag_values import joined
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.core.rollout.progress import Pause, State
 from controller.core.rollout.rollout_notes import NOT_STORED
+from controller.spec.values import Action
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
@@ -41,6 +44,8 @@ _SEARCH_SECONDS = 4500.0
 _HOURS_UNTIL_QUIET = (2, 11, 1, 1, 1, 1)
 """Hours between passes after the work. The first ones may remove records that have expired."""
 _QUIET_HOURS = 25
+_SHORTEST_DEADLINE = timedelta(minutes=4)
+"""The lowest ``progressDeadlineMinutes`` that runs draw."""
 
 
 class Ending:
@@ -193,10 +198,17 @@ class Ending:
                 self._stalls[ref.name] = report
 
     def _is_left_to_other_process(self, report: PassReport) -> bool:
-        """Without leases, a process cannot know that another has the template for a change in place: docs/concepts/leases.md."""
-        stalled = outcomes.condition(report, "Stalled")
-        lacks_template = stalled.reason == "NeedsReplacement" and NOT_STORED in stalled.message
-        return lacks_template and self._world.options.coordination is Coordination.NONE
+        """Without leases, only a recent request shows that another process changes VMs in place: docs/concepts/leases.md."""
+        words = f"update.replace is Never, and the earlier template {NOT_STORED}"
+        if words not in outcomes.condition(report, "Stalled").message:
+            return False
+        has_recent_request = any(
+            record.action is Action.UPDATE
+            and record.acted_at
+            and report.observed.observed_at < record.acted_at + _SHORTEST_DEADLINE
+            for record in read_records(report.observed)
+        )
+        return self._world.options.coordination is Coordination.NONE and not has_recent_request
 
     def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:
         """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
