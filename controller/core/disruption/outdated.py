@@ -95,8 +95,9 @@ def _without_template(context: PlanningContext, member: Member) -> Blocked:
         end = record.acted_at + failures.progress_deadline(context.fleet)
         if context.now < end:
             return Blocked(Prevented.IN_PROGRESS, "it is being changed in place", until=end)
-    unknown = sources.unknown_template(context)
-    return replace(unknown, detail=f"update.replace is Never, and {unknown.detail}")
+    # With the reason TemplateUnknown, a forbidden replacement would keep its record, and come before a repair.
+    unknown = sources.unknown_template(context).detail
+    return replace(_NEVER, detail=f"update.replace is Never, and {unknown}")
 
 
 def _is_being_replaced(context: PlanningContext, member: Member) -> bool:

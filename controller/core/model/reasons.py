@@ -198,7 +198,7 @@ class Prevented(StrEnum):
     PATCHES_FAILED = "PatchesFailed"
     """``InstallPatches`` has failed on a VM, so no other VM gets it."""
     NEEDS_REPLACEMENT = "NeedsReplacement"
-    """Only a new VM can get the change, and ``update.replace`` is ``Never``."""
+    """Only a new VM can get the change, or the earlier template is unknown, and ``update.replace`` is ``Never``."""
     TEMPLATE_UNKNOWN = "TemplateUnknown"
     """The earlier template is not stored, cannot be read, or its image was deleted; or none is proven, and the pool waits for its wave."""
     ZONE_SUSPECT = "ZoneSuspect"

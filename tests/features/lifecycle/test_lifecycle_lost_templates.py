@@ -205,7 +205,7 @@ def test_replace_never_names_the_template(store: type, why: str, *, is_rollback:
     web.new_process()
     web.forget()
     web.run(15)
-    assert (web.requests, web.stalled) == ([], "RolloutStuck")
+    assert (web.requests, web.stalled) == ([], "NeedsReplacement")
     assert f"update.replace is Never, and the earlier template {why}" in web.said
 
 
@@ -215,4 +215,19 @@ def test_other_size_needs_new_vms_anyway() -> None:
     _lose_templates(web)
     web.edit(template=template(userData={"inline": "b"}), sizes=["Standard_D2as_v5"])
     web.run(5)
-    assert web.stalled == "NeedsReplacement"
+    assert "only a new VM can get this change" in web.said
+
+
+def test_half_changed_vm_is_still_repaired() -> None:
+    """With `replace: Never`, a change in place whose template is lost does not keep a VM from its repair."""
+    web = RunningFleet(
+        update=quick(replace="Never"),
+        repair={"graceMinutes": 1, "actions": ["Restart"]},
+        template=template(userData={"inline": "a"}),
+    )
+    web.edit(template=template(userData={"inline": "b"}))
+    web.until(lambda: web.sent("tag"))
+    _lose_templates(web)
+    web.region.make_unhealthy(vm(1))
+    web.run(30)
+    assert web.names("restart") == [vm(1)]

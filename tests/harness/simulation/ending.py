@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import read_records
 from controller.core.model import tags
 from controller.core.model.availability import CREATION_TIMEOUT
 from controller.core.model.disruptions import Stage
@@ -15,13 +13,11 @@ from controller.core.model.snapshots import parse_serials
 from controller.core.model.tag_values import joined
 from controller.core.model.unavailable_offerings import HALF_OPEN_TIME
 from controller.core.rollout.progress import Pause, State
-from controller.core.rollout.rollout_notes import NOT_STORED
-from controller.spec.values import Action
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.invariants import authorization, convergence, counts, outcomes
 from tests.harness.simulation.invariants.outcomes import Situation
 from tests.harness.simulation.moments import version_of, with_latest_image
-from tests.harness.simulation.options import Coordination, Event
+from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
@@ -44,8 +40,6 @@ _SEARCH_SECONDS = 4500.0
 _HOURS_UNTIL_QUIET = (2, 11, 1, 1, 1, 1)
 """Hours between passes after the work. The first ones may remove records that have expired."""
 _QUIET_HOURS = 25
-_SHORTEST_DEADLINE = timedelta(minutes=4)
-"""The lowest ``progressDeadlineMinutes`` that runs draw."""
 
 
 class Ending:
@@ -192,23 +186,8 @@ class Ending:
             earlier = self._stalls.get(ref.name)
             if earlier and earlier.status.desired != report.status.desired:
                 del self._stalls[ref.name]
-            if self._is_left_to_other_process(report):
-                continue
             if outcomes.claims_stall(report, follows_load=bool(world.options.traits.autoscale)):
                 self._stalls[ref.name] = report
-
-    def _is_left_to_other_process(self, report: PassReport) -> bool:
-        """Without leases, only a recent request shows that another process changes VMs in place: docs/concepts/leases.md."""
-        words = f"update.replace is Never, and the earlier template {NOT_STORED}"
-        if words not in outcomes.condition(report, "Stalled").message:
-            return False
-        has_recent_request = any(
-            record.action is Action.UPDATE
-            and record.acted_at
-            and report.observed.observed_at < record.acted_at + _SHORTEST_DEADLINE
-            for record in read_records(report.observed)
-        )
-        return self._world.options.coordination is Coordination.NONE and not has_recent_request
 
     def _reports(self, ref: ScaleSetRef, since: float) -> list[PassReport]:
         """Return the last passes over a fleet if all were made after a time, without those that leave it to another process."""
