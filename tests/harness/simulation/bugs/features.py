@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from controller.core import plan
@@ -138,7 +139,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "replace-never-ignored": Bug(
         "a rollout replaces VMs although the spec forbids that",
-        ((outdated, "_NEVER", None), NO_GUARD),
+        ((outdated, "ReplacePolicy", SimpleNamespace(NEVER=None)), NO_GUARD),
         runs_with(Event.GOOD_IMAGE, having="never_replaces"),
         breaks=("I28",),
     ),
