@@ -57,7 +57,7 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
 def lacks_template(
     context: PlanningContext, pool: Pool, progress: Progress, member: Member
 ) -> bool:
-    """Whether a VM might be updated in place if its template and the wanted one were known."""
+    """Whether the template of a VM or the wanted one is unknown, and nothing else rules out a change in place."""
     if _needs_new_vm_anyway(context, pool, progress, member):
         return False
     wanted = members.wanted_version(context, pool, progress)

@@ -62,7 +62,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.ROLLOUT_STEP: "wait for the bake time and the gate",
     Prevented.PATCHES_FAILED: "find the cause in Azure Update Manager; then change the id of the operation, or replace the VM",
     Prevented.NOT_SERVING: "repair or replace the VM that does not serve, or correct the probe",
-    Prevented.NEEDS_REPLACEMENT: "allow replacements with `update.replace`, or undo the edit",
+    Prevented.NEEDS_REPLACEMENT: "allow replacements with `update.replace`, undo the edit, or restore the stored templates if these are missing",
     Prevented.TEMPLATE_UNKNOWN: "make the stored templates readable, edit the template, or wait for the wave; in place of a reimage, replace the VM",
     Prevented.ZONE_SUSPECT: "check for an outage of the zone",
     Prevented.OTHER_ZONE: "wait; one zone or fault domain is changed at a time",
