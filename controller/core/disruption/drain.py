@@ -76,10 +76,14 @@ def is_needed(context: PlanningContext, member: Member) -> bool:
     return context.fleet.drain is not None and not is_off(member.instance, context.now)
 
 
-def may_have_connections(context: PlanningContext, member: Member) -> bool:
-    """Whether a backend pool sends a VM new connections, or cannot show that it does not."""
+def is_out_of_service(context: PlanningContext, member: Member) -> bool:
+    """Whether a drain that has begun has taken a VM out of service.
+
+    No backend pool may send it new connections. Without one, and without hooks, it serves until it is deleted.
+    """
     pools = _pools(context, member, enabled=False)
-    return bool(pools.to_change or pools.unread or pools.refused)
+    may_have_connections = pools.to_change or pools.unread or pools.refused
+    return bool(pools.has_any or drain_hooks.of_spec(context)) and not may_have_connections
 
 
 def draining(

@@ -171,7 +171,7 @@ class _Drainer:
             before is not None and before.drained_at is not None and not before.is_provisional
         )
         # The time of a drain also runs while a backend pool refuses to take part.
-        is_out = has_begun and not drain.may_have_connections(context, one.member)
+        is_out = has_begun and drain.is_out_of_service(context, one.member)
         if is_short and not is_out and context.health[one.member.name] is not Answer.NO:
             return _RETURNING
         length = (

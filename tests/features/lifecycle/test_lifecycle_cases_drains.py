@@ -676,6 +676,28 @@ def test_no_deletion_while_another_returns() -> None:
     assert web.sent("delete")[0].serving == 3
 
 
+def test_vm_without_balancer_awaits_another() -> None:
+    """A VM that no load balancer or hook can drain serves until its deletion, so that waits until another one is back."""
+    unbalanced = template()
+    del unbalanced["network"]["loadBalancerBackendPools"]
+    web = RunningFleet(replicas=1, template=unbalanced, drain={"timeoutMinutes": 10})
+    web.missing = 1
+    web.edit(replicas=4, template=template())
+    web.run(10)
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.until(lambda: web.sent("drain"))
+    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.TRANSIENT, times=99),))
+    web.edit(replicas=2, scaleIn={"remove": [vm(4), vm(1)]})
+    web.until(lambda: web.plan.deletes)
+    web.scenario(failures=())
+    web.new_process()
+    web.edit(replicas=3, scaleIn={"remove": [vm(1)]})
+    web.converge()
+    (restore,), (delete,) = web.sent("restore"), web.sent("delete")
+    assert (restore.name, delete.name) == (vm(4), vm(1))
+    assert restore.minute < delete.minute
+
+
 def test_recorded_drain_is_withdrawn_first() -> None:
     """If the floor needs one of two VMs back, that is the one whose drain is only recorded, and its connections are never stopped."""
     update = quick(maxSurge=2, maxUnavailable=0)
