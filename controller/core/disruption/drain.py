@@ -77,13 +77,9 @@ def is_needed(context: PlanningContext, member: Member) -> bool:
 
 
 def is_out_of_service(context: PlanningContext, member: Member) -> bool:
-    """Whether a drain that has begun has taken a VM out of service.
-
-    No backend pool may send it new connections. Without one, and without hooks, it serves until it is deleted.
-    """
+    """Whether its backend pools show that a VM gets no new connections. One without any may serve until it is deleted."""
     pools = _pools(context, member, enabled=False)
-    may_have_connections = pools.to_change or pools.unread or pools.refused
-    return bool(pools.has_any or drain_hooks.of_spec(context)) and not may_have_connections
+    return pools.has_any and not (pools.to_change or pools.unread or pools.refused)
 
 
 def draining(

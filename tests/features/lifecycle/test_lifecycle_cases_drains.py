@@ -676,19 +676,25 @@ def test_no_deletion_while_another_returns() -> None:
     assert web.sent("delete")[0].serving == 3
 
 
-def test_vm_without_balancer_awaits_another() -> None:
-    """A VM that no load balancer or hook can drain serves until its deletion, so that waits until another one is back."""
-    unbalanced = template()
+@pytest.mark.parametrize("hooks", [[], ["consul"]], ids=["no hook", "failing hook"])
+def test_vm_without_balancer_awaits_another(hooks: list[str]) -> None:
+    """A VM in no backend pool may serve until its deletion, so that waits until another drained VM is back."""
+
+    def never_drains(call: HookCall) -> HookResult:
+        return HookResult.DONE if call.phase is HookPhase.CANCEL else HookResult.FAILED
+
+    unbalanced, drain = template(), {"timeoutMinutes": 10, "hooks": hooks}
     del unbalanced["network"]["loadBalancerBackendPools"]
-    web = RunningFleet(replicas=1, template=unbalanced, drain={"timeoutMinutes": 10})
+    web = RunningFleet({"consul": never_drains}, replicas=1, template=unbalanced, drain=drain)
     web.missing = 1
     web.edit(replicas=4, template=template())
     web.run(10)
+    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.TRANSIENT, times=99),))
     web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
     web.until(lambda: web.sent("drain"))
-    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.TRANSIENT, times=99),))
     web.edit(replicas=2, scaleIn={"remove": [vm(4), vm(1)]})
     web.until(lambda: web.plan.deletes)
+    web.skip(5)
     web.scenario(failures=())
     web.new_process()
     web.edit(replicas=3, scaleIn={"remove": [vm(1)]})
