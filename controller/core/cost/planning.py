@@ -249,12 +249,15 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
     vacant: Counter[PoolVm] = Counter()
+    new = Counter(part.pool for name, part in parts.items() if context.open_serials.is_open(name))
+    unrecorded = 0
     for pool in context.fleet.pools:
         own, before = _of_pool(present, pool.name), _of_pool(recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
+        unrecorded += max(0, min(new[pool.name], chosen.total() - before.total()))
         empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, parts)
@@ -273,6 +276,9 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     for name, number in apart.items():
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
         kept += _first(terms, before - taken, min(number, before.total() - taken.total()))
+    # If a name was requested for two pools, the one that did not get the VM has not lost one.
+    vacancies = max(recorded.total() - kept.total(), vacant.total() - unrecorded)
+    vacant = _first(terms, vacant, vacancies)
     room = min(context.fleet.count, recorded.total()) - kept.total() - vacant.total()
     released = _first(terms, recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)

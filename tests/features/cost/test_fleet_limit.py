@@ -485,3 +485,19 @@ def test_cheap_successor_opens_no_place() -> None:
     web.command("undo")
     web.run(30)
     assert web.serving == {vm(1), vm(2)}
+
+
+@pytest.mark.parametrize("is_new", [True, False], ids=["just requested", "older"])
+def test_name_requested_for_two_pools(is_new: bool) -> None:
+    """If a new VM turns up in another pool than was recorded, it takes the part of that pool. An older one takes none."""
+    web = PricedFleet(4, **pools(a=2, b=1))
+    web.missing = 9
+    web.edit(**pools(a=2, b=2))
+    web.one_pass()
+    if not is_new:
+        web.converge()
+    web.by_hand(vm(4), TagChange({tags.POOL: "a"}))
+    web.edit(**pools(a=3, b=2))
+    web.new_process()
+    web.run(15)
+    assert (len(web.vms), web.stalled) == ((4, "CostLimit") if is_new else (5, None))
