@@ -49,6 +49,7 @@ class GroundTruth:
     VMs that people have added or started again. ``replaced_by_plan`` is the plan that deleted each replaced VM, and when.
     ``remembered_by`` is the process, if any, that knew a new VM to be set up when its scale set lost its tags.
     ``fastest_startup`` is the fewest seconds after its creation at which a VM was seen to work.
+    ``created_for`` is the VM, if any, that each new one was to replace or stand in for.
     """
 
     replacements: frozenset[str] = frozenset()
@@ -70,6 +71,7 @@ class GroundTruth:
         self.creations_sent: dict[str, list[tuple[float, Change, dict[str, int]]]] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
         self.created: set[str] = set()
+        self.created_for: dict[str, str | None] = {}
         self.ignored_deletions: dict[str, Process] = {}
         self.last_reported: dict[tuple[Process, str], ConditionHistory] = {}
         self.disruptions: dict[str, list[tuple[float, str]]] = {}

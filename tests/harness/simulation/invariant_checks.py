@@ -227,6 +227,7 @@ class InvariantChecker(GroundTruth):
             by_name.no_surplus_members(self, change)
             by_name.no_reused_names(self, change)
             self.created.add(change.names[0].lower())
+            self.created_for[change.names[0]] = change.request.tags.get(tags.REPLACES)
             self.deleted_without_host.discard(change.names[0].lower())
             if len(before) + 1 >= LARGE_FLEET:
                 self.world.record.sometimes[f"runs with {LARGE_FLEET} or more VMs in a fleet"] = 1

@@ -17,6 +17,7 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
+from providers.base import Priority
 from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import TemplateOutcome
@@ -536,12 +537,26 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     """I37: a fleet that has reached its spec without a person or a change in Azure was not stalled, unless its count has changed."""
     assert stall.plan is not None
     assert stall.observed is not None
-    if stall.plan.desired == len(done.now.members):
-        said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
+    said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
+    is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
+    if stall.plan.desired == len(done.now.members) and not is_still_refused:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
         )
+
+
+def _has_spot_helper_instead(it: Situation) -> bool:
+    """Whether the additional VM of a restart has kept the place of a Regular VM above the base, for which there is still no quota."""
+    for pool in it.fleet.pools if _has_no_quota(it) else ():
+        members = it.members_of(pool)
+        spot = {name for name, vm in members.items() if vm.priority is Priority.SPOT}
+        if pool.spot and any(it.world.checker.created_for.get(name) in members for name in spot):
+            above_base = max(0, len(members) - pool.spot.base_regular)
+            wanted = above_base - above_base * pool.spot.regular_percentage_above_base // 100
+            if wanted < len(spot) <= above_base:
+                return True
+    return False
 
 
 def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
