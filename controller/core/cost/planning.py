@@ -249,15 +249,12 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
     vacant: Counter[PoolVm] = Counter()
-    new = Counter(part.pool for name, part in parts.items() if context.open_serials.is_open(name))
-    unrecorded = 0
     for pool in context.fleet.pools:
         own, before = _of_pool(present, pool.name), _of_pool(recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
         kept += chosen
-        unrecorded += max(0, min(new[pool.name], chosen.total() - before.total()))
         empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
     kept |= _undeletable(context, fleet, parts)
@@ -277,6 +274,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
         kept += _first(terms, before - taken, min(number, before.total() - taken.total()))
     # If a name was requested for two pools, the one that did not get the VM has not lost one.
+    unrecorded = _count_unrecorded(context, fleet, counted, kept)
     vacancies = max(recorded.total() - kept.total(), vacant.total() - unrecorded)
     vacant = _first(terms, vacant, vacancies)
     room = min(context.fleet.count, recorded.total()) - kept.total() - vacant.total()
@@ -289,6 +287,20 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
     return found
+
+
+def _count_unrecorded(
+    context: PlanningContext, fleet: _Fleet, members: Iterable[Member], kept: Counter[PoolVm]
+) -> int:
+    """Count the VMs that were just added to a pool although the record has no part for them there."""
+    added = Counter(
+        fleet.counted[vm.name].pool
+        for vm in members
+        if context.open_serials.is_open(vm.name) and tags.REPLACES not in vm.instance.tags
+    )
+    beyond = Counter(vm.pool for vm in kept.elements())
+    beyond -= Counter(vm.pool for vm in fleet.recorded.elements())
+    return (added & beyond).total()
 
 
 def _parts(context: PlanningContext, fleet: _Fleet, names: Sequence[str]) -> dict[str, PoolVm]:

@@ -10,7 +10,7 @@ import pytest
 from controller.core.cost.record import parse_record
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
-from providers.operations import SingleDelete, TagChange
+from providers.operations import PowerOperation, SingleDelete, TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -501,3 +501,31 @@ def test_name_requested_for_two_pools(is_new: bool) -> None:
     web.new_process()
     web.run(15)
     assert (len(web.vms), web.stalled) == ((4, "CostLimit") if is_new else (5, None))
+
+
+def test_started_warm_vm_takes_no_vacancy() -> None:
+    """A warm VM that a person starts beside a successor does not cost another pool the VM that it has lost."""
+    spec = pools(a=2, b=2)
+    del spec["pools"][0]["replicas"]
+    spec["pools"][0]["autoscale"] = autoscale(2, 5, warm={"members": 1})
+    spec["pools"][1]["sizes"] = [LARGE]
+    web = ScalingFleet(2, update=quick(maxSurge=2), **spec)
+    web.missing = 9
+    web.until(lambda: web.deallocated)
+    web.run(5)
+    web.services = replace(web.services, prices=PRICES)
+    web.edit(limits={"maxHourlyCost": 5})
+    web.one_pass()
+    (warm,) = web.deallocated
+    of_pool = {
+        record.tags[tags.POOL]: name for name, record in web.vms.items() if name in web.serving
+    }
+    web.forget()
+    web.ask(of_pool["a"])
+    web.until(lambda: web.sent("create"))
+    web.region.delete_one(web.fleet.ref, of_pool["b"])
+    web.by_hand(warm, PowerOperation.START)
+    web.skip(3)
+    web.needs = 3
+    web.run(30)
+    assert web.serving_by_pool()["b"] == 2
