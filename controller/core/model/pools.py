@@ -279,7 +279,9 @@ class _Assignment:
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:
         """Assign an evicted VM of a renamed pool to the pool that its neighbours belong to now."""
-        found = (self.pools.get(one.name) for one in others if one.pool == member.pool)
+        # A VM without an owner gets some pool in any case, so it tells nothing about a renaming.
+        neighbours = (one for one in others if one.pool == member.pool and not _is_free(one))
+        found = (self.pools.get(one.name) for one in neighbours)
         pool = next((one for one in found if one is not None), None)
         if pool is not None:
             self._assign(member, [pool])

@@ -197,6 +197,16 @@ def test_renamed_pool_replaces_evicted_vms() -> None:
     assert len([step for step in made.steps if isinstance(step, Tag)]) == 6
 
 
+@pytest.mark.parametrize("adopt", [(), ("web-000011",)], ids=["unclaimed", "adopted"])
+def test_evicted_vm_follows_no_unmanaged_one(adopt: tuple[str, ...]) -> None:
+    """An evicted VM of a removed pool waits for the approval, also if a neighbour that has lost its owner counts in another pool."""
+    evicted = replace(a_member(10, **EVICTED), pool="db")
+    neighbour = replace(a_member(11, owned=False), pool="db")
+    fleet = a_fleet(pools=(a_pool(0, name="back"), FRONT), adopt=adopt)
+    made = planned(fleet, [*of_pool("front", {"1": 1, "2": 1}), evicted, neighbour])
+    assert (made.victims, made.approval and made.approval.removes_pool) == ((), True)
+
+
 def test_split_fleet_loses_no_vm() -> None:
     """A fleet of six that is split into pools of one and five neither gets nor loses a VM."""
     pools = (a_pool(1, name="canary"), a_pool(5, name="main"))
