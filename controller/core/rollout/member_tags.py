@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import tags_digest
 from controller.core.disruption.disruption_records import is_busy
+from controller.core.lifecycle import tag_copies
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Install, Operate, Tag
 from controller.core.protection import suspension
-from controller.core.protection.locks import read_only_lock
 from controller.spec.values import Process
 from providers.base import ProvisioningState
 
@@ -63,6 +63,4 @@ def may_tag(context: PlanningContext, member: Member) -> bool:
         or found.provisioning_state is not ProvisioningState.SUCCEEDED
     ):
         return False
-    return (
-        read_only_lock(context.fleet.ref.instance_id(member.name), context.observed.locks) is None
-    )
+    return tag_copies.obstacle(context, member, {}) is None

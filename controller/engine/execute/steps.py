@@ -164,9 +164,9 @@ async def change_tags(
                 memory = memory_updates.after_refused_tags(
                     progress.memory, step.instance, work.clock.now
                 )
-                progress = _tried(work, replace(progress, memory=memory), step)
+                progress = replace(progress, memory=memory)
         else:
-            progress = _tried(
+            progress = _tagged(
                 work, progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why)), step
             )
     return progress
@@ -191,8 +191,8 @@ async def change_companions(work: ExecutionContext, progress: Progress) -> Progr
     return replace(progress, memory=replace(progress.memory, companions=writer.memory))
 
 
-def _tried(work: ExecutionContext, progress: Progress, step: Tag) -> Progress:
-    """Remember that a VM got the tags of the spec, or that Azure does not allow them."""
+def _tagged(work: ExecutionContext, progress: Progress, step: Tag) -> Progress:
+    """Remember that a VM got the tags of the spec."""
     if step.reason is not Reason.DRIFTED:
         return progress
     return replace(

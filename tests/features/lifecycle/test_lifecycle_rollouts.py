@@ -8,7 +8,13 @@ from controller.core.model.hooks import HookResult
 from controller.core.model.tags import TEMPLATE
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, TagChange
-from providers.simulated.world.scenario import BadTemplate, RefusedChange
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    RefusedChange,
+)
 from tests.harness.running_fleet import (
     DISRUPTIVE,
     IMAGE,
@@ -292,6 +298,17 @@ def test_tags_change_without_restart() -> None:
     web.converge(5)
     assert [one.tags["owner"] for one in web.vms.values()] == ["payments"] * 3
     assert {one.kind for one in web.requests} == {"tag"}
+
+
+def test_refused_tags_are_tried_again() -> None:
+    """If Azure refuses the tags of the spec for a VM, the same process tries again each hour until it allows them."""
+    web = RunningFleet(update=quick(), tags={"owner": "shop"})
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, 2, instance=vm(1)),))
+    web.edit(tags={"owner": "payments"})
+    web.run(110)
+    assert web.vms[vm(1)].tags["owner"] == "shop"
+    web.converge(30)
+    assert web.vms[vm(1)].tags["owner"] == "payments"
 
 
 @pytest.mark.parametrize(("edited", "kind"), [(DATA, "userData"), (PORT, "install")])
