@@ -50,7 +50,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     }
     phases = ((member.name, classify(member.instance, now)) for member in observed.abnormal)
     found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
-    names = {one.name for one in observed.owned} if memory.tagged else set()
+    names = {one.name for one in observed.owned} if memory.tagged or memory.untagged else set()
     # Cancel is not sent while a VM is off, so the time of its hooks begins again.
     off = {one.name for one in observed.abnormal if is_off(one.instance, now)} if records else ()
     answers = (
@@ -70,6 +70,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
             if abs(now - one.at) < RETRY_AFTER_REFUSAL and not _was_made(one, observed)
         ),
         tagged=tuple(one for one in memory.tagged if one[0] in names),
+        untagged=tuple(one for one in memory.untagged if one[0] in names),
         hook_answers=tuple(one for one in answers if _is_relevant(one.call, records)),
     )
 
@@ -212,7 +213,13 @@ def tags_digest(fleet: Fleet) -> str:
     return hashlib.sha256(repr(sorted(fleet.tags.items())).encode()).hexdigest()[:8]
 
 
-def after_tagging(memory: Memory, fleet: Fleet, name: str, now: datetime) -> Memory:
-    """Remember that a VM was given the tags of the spec."""
-    others = (one for one in memory.tagged if one[0] != name)
-    return replace(memory, tagged=(*others, (name, tags_digest(fleet), now)))
+def after_tagging(
+    memory: Memory, fleet: Fleet, name: str, now: datetime, *, is_refused: bool = False
+) -> Memory:
+    """Remember that a VM was given the tags of the spec, or that Azure has refused them."""
+    entry = (name, tags_digest(fleet), now)
+    tagged = tuple(one for one in memory.tagged if one[0] != name)
+    untagged = tuple(one for one in memory.untagged if one[0] != name)
+    if is_refused:
+        return replace(memory, tagged=tagged, untagged=(*untagged, entry))
+    return replace(memory, tagged=(*tagged, entry), untagged=untagged)

@@ -259,6 +259,7 @@ class Memory:
         store_error: Why the store could not be read or written then; empty if it could.
         images: Whether each image exists, and when that was read.
         tagged: VMs that were given the tags of the spec, with a digest of these tags and the time.
+        untagged: The same for VMs for which Azure has refused these tags, the oldest refusal first.
         companions: What is known about rules, vaults and backend health; None if the fleet uses none of them.
         answered_creates: Names of open serial numbers that this process reserved and whose requests were all
             answered, so that none can arrive late.
@@ -305,6 +306,7 @@ class Memory:
     store_error: str = ""
     images: tuple[tuple[str, bool | None, datetime], ...] = ()
     tagged: tuple[tuple[str, str, datetime], ...] = ()
+    untagged: tuple[tuple[str, str, datetime], ...] = field(default=(), kw_only=True)
     companions: CompanionMemory | None = field(default=None, repr=False)
     scaling: ScalingMemory = field(default=ScalingMemory(), compare=False)
     cleaned_up: frozenset[str] = frozenset()

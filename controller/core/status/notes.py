@@ -33,6 +33,7 @@ from controller.core.rollout import (
     rollout_notes,
     several_changes,
 )
+from controller.core.rollout.member_tags import refusals
 from controller.core.rollout.progress import State
 from controller.core.stateful import scaling
 from controller.core.status import spec_name_notes
@@ -426,7 +427,10 @@ def _tags(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             continue
         wanted = context.fleet.tags[name]
         verb = "has" if len(vms) == 1 else "have"
-        yield f"{some(vms)} {verb} no tag {name}={wanted}; Evenkeel sets spec.tags {how}, so set it yourself"
+        why = f"Evenkeel sets spec.tags {how}, so set it yourself"
+        if context.fleet.update.rolling and refusals(context).keys() >= set(vms):
+            why = "Azure has refused it, and Evenkeel tries again each hour"
+        yield f"{some(vms)} {verb} no tag {name}={wanted}; {why}"
 
 
 def _is(subjects: Sequence[object]) -> str:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.cleanup.orphans import all_members_present
 from controller.core.gate.kept_promises import earlier_sizes
 from controller.core.gate.proposal import WORK
+from controller.core.lifecycle import tag_copies
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import Create, Install, Operate, Tag
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
@@ -75,6 +76,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         for one in active
         if one.name in stale and one.name not in busy
         if not too_many[context.pools[one.name].name] and may_tag(context, one)
+        if not tag_copies.obstacle(context, one, {})
     ]
     draft.add_steps(steps[:MAX_PER_PASS])
 

@@ -164,9 +164,9 @@ async def change_tags(
                 memory = memory_updates.after_refused_tags(
                     progress.memory, step.instance, work.clock.now
                 )
-                progress = replace(progress, memory=memory)
+                progress = _tried(work, replace(progress, memory=memory), step, is_refused=True)
         else:
-            progress = _tagged(
+            progress = _tried(
                 work, progress.with_outcomes(accepted(Verb.TAG, step.instance, step.why)), step
             )
     return progress
@@ -191,13 +191,15 @@ async def change_companions(work: ExecutionContext, progress: Progress) -> Progr
     return replace(progress, memory=replace(progress.memory, companions=writer.memory))
 
 
-def _tagged(work: ExecutionContext, progress: Progress, step: Tag) -> Progress:
-    """Remember that a VM got the tags of the spec."""
+def _tried(
+    work: ExecutionContext, progress: Progress, step: Tag, *, is_refused: bool = False
+) -> Progress:
+    """Remember that a VM got the tags of the spec, or that Azure does not allow them."""
     if step.reason is not Reason.DRIFTED:
         return progress
     return replace(
         progress,
         memory=memory_updates.after_tagging(
-            progress.memory, work.fleet, step.instance, work.clock.now
+            progress.memory, work.fleet, step.instance, work.clock.now, is_refused=is_refused
         ),
     )

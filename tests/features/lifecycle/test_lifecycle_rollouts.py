@@ -306,9 +306,28 @@ def test_refused_tags_are_tried_again() -> None:
     web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.FORBIDDEN, 2, instance=vm(1)),))
     web.edit(tags={"owner": "payments"})
     web.run(110)
-    assert web.vms[vm(1)].tags["owner"] == "shop"
+    assert f"{vm(1)} has no tag owner=payments; Azure has refused it" in web.said
     web.converge(30)
     assert web.vms[vm(1)].tags["owner"] == "payments"
+
+
+def test_refused_tags_fail_one_pass_an_hour() -> None:
+    """While Azure refuses the tags for many VMs, one batch an hour is tried in turn, and corrected tags at once."""
+    web = RunningFleet(replicas=15, update=quick(), tags={"owner": "shop"})
+    refused = [
+        CallFault(Call.OPERATE, CallFailure.FORBIDDEN, 99, instance=vm(n)) for n in range(1, 16)
+    ]
+    web.scenario(failures=tuple(refused))
+    web.edit(tags={"owner": "payments"})
+    web.run(30)
+    web.scenario(failures=tuple(refused[:-1]))
+    web.forget()
+    web.run(120)
+    assert sum(bool(one.report.error_messages) for one in web.passes) == 2
+    assert web.names("tag") == [vm(15)]
+    web.scenario(failures=())
+    web.edit(tags={"owner": "sales"})
+    web.converge(5)
 
 
 @pytest.mark.parametrize(("edited", "kind"), [(DATA, "userData"), (PORT, "install")])
