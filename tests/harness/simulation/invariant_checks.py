@@ -115,8 +115,7 @@ class InvariantChecker(GroundTruth):
         deleted = (one for one in report.outcomes if one.verb is Verb.DELETE and one.accepted)
         for name in (str(one.instance).lower() for one in deleted):
             self.reported_deletions[name] = process
-            found = self.record(ref, name)
-            self.deleted_were_created[name] = found.created_at if found else 0.0
+            self.deleted_were_created.setdefault(name, 0.0)
 
     def set_last_reported(
         self, process: Process, ref: ScaleSetRef, reported: ConditionHistory | None
@@ -243,6 +242,9 @@ class InvariantChecker(GroundTruth):
             # In a new scale set it can hit a VM that has the same name, which is then requested again.
             meant = {one.name.lower() for one in before if one.created_at <= change.fenced_at}
             self.deleted_by |= dict.fromkeys(deleted & meant, process.name)
+            self.deleted_were_created |= {
+                vm.name.lower(): vm.created_at for vm in before if vm.name.lower() in deleted
+            }
             if self.world.options.arm:
                 creating = {vm.name.lower() for vm in before if vm.life.phase is Phase.CREATING}
                 self.deleted_without_host |= deleted & creating

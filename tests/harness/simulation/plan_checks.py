@@ -69,7 +69,8 @@ def violations(
         if report.memory.unanswered_deletes:
             # VMs whose deletion may still arrive are deleted first, whatever their state and zone.
             continue
-        found += [("I10", words) for words in not_running_deleted_first(seen, part)]
+        if not _spread_decides(seen, part, traits):
+            found += [("I10", words) for words in not_running_deleted_first(seen, part)]
         if (
             not report.memory.unavailable
             and not report.memory.half_open
@@ -90,6 +91,15 @@ def _has_own_order(traits: Traits) -> bool:
         traits.autoscale or traits.overrides or traits.migration or traits.cost is not None
     )
     return bool(chooses or traits.zone_substitutes or (has_own_count and traits.pools))
+
+
+def _spread_decides(observed: Observed, plan: Plan, traits: Traits) -> bool:
+    """Whether ``SpreadFirst`` may choose a VM that runs: as many as are wanted run without it."""
+    staying = (vm for vm in observed.owned if vm.name not in plan.victims)
+    running = {vm.name: vm for vm in staying if _phase(observed, vm) is Phase.RUNNING}
+    # A replaced VM and its successor count once.
+    places = sum(vm.instance.tags.get(REPLACES) not in running for vm in running.values())
+    return (traits.victim_order or {}).get("order") == "SpreadFirst" and places >= plan.desired
 
 
 def _records_decide(observed: Observed, plan: Plan) -> bool:

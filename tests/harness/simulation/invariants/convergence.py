@@ -98,7 +98,7 @@ def orphans_are_marked(truth: GroundTruth) -> Iterator[str]:
         service = truth.world.controllers.services.get(process) if process else None
         if service is None or parse_orphan_mark(one.tags) or not truth.is_leak(one):
             continue
-        # A VM that is evicted before it was ever listed is created again under its name.
+        # A VM that is evicted while its serial number is open is created again under its name.
         if one.since < truth.deleted_were_created[vm]:
             continue
         # Azure shows the ids of disks only once a VM has a host. Without them they are only reported: decision 0024.
