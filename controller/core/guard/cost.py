@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.cost.record import parse_record
+from controller.core.guard.disruption import restarted_names
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, Phase, classify, serves
 from controller.core.model.reasons import Prevented, Reason
@@ -27,7 +28,9 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     others = (one for one in observed.owned if one.name not in victims)
     serving = Counter(one.pool or "" for one in others if _serves(one, observed))
     # A pool that has become smaller keeps its VMs until another one may grow.
-    most = Counter({pool.name: max(pool.count, serving[pool.name]) for pool in fleet.pools})
+    restarted = restarted_names(plan)
+    staying = serving - Counter(vm.pool or "" for vm in observed.owned if vm.name in restarted)
+    most = Counter({pool.name: max(pool.count, staying[pool.name]) for pool in fleet.pools})
     return min(fleet.count, (most & (allowed or serving)).total())
 
 

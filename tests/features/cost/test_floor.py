@@ -107,3 +107,17 @@ def test_override_during_a_rollout() -> None:
     web.scale(0)
     web.until(lambda: web.sent("delete"), 5)
     assert web.names("delete") == [vm(1)]
+
+
+def test_restart_in_a_pool_that_wants_none() -> None:
+    """A pool falls to 0 during a restart, and another waits for its money: the guard lets its last VMs go."""
+    spec = pools(a=1, b=0)
+    web = ScalingFleet(**spec, update=quick(maxSurge=1))
+    web.services, web.missing = replace(web.services, prices=PRICES), 2
+    web.edit(limits={"maxHourlyCost": 1})
+    web.one_pass()
+    spec["pools"][1]["replicas"] = 1
+    web.edit(**spec, operations=[{"id": "once", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("install"))
+    web.scale(0)
+    web.until(lambda: web.serving_by_pool() == {"b": 1, None: 1}, 30)
