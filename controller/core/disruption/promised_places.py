@@ -21,7 +21,7 @@ from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.spot_mix import split_by_priority
 from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
-from controller.core.protection.disruption_blockers import is_off_on_purpose
+from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout import advance, failures, members, outage, second_try
 from controller.core.scaling.substitutes import find_doubles, is_shrinking
 from controller.core.stateful.names import has_surplus_slot
@@ -71,10 +71,20 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         # No scale-in will come first: the floor keeps the VMs that work while this one may not.
         if found or _surplus(context, context.pools[member.name]):
             return found or _lacks_move(context, member)
+    if _has_protected_helper(context, member) and not _weakened_by_helper(context, member):
+        return None
     return _named_first(context, member) or context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+def _has_protected_helper(context: PlanningContext, member: Member) -> bool:
+    """Whether no scale-in will come, because the surplus VM is protected. A mark makes it the successor of this one again."""
+    own = (vm for vm in _helpers(context) if vm.instance.tags.get(tags.REPLACES) == member.name)
+    blockers = filter(None, (context.blockers.by_name.get(vm.name) for vm in own))
+    is_protected = any(blocker.reason in LASTING for blocker in blockers)
+    return is_protected and not is_shrinking(context, context.pools[member.name].name)
 
 
 @once_per_context

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -1030,3 +1031,17 @@ def test_reused_name_starts_no_rollout() -> None:
     web.region.remove_lock(web.fleet.ref.instance_id(vm(1)))
     web.run(30)
     assert vm(1) not in web.names("delete")
+
+
+@pytest.mark.parametrize("promise", [{"quorum": {}}, {"spare": "Zone", "replicas": 2}])
+def test_held_successor_ends_the_replacement(promise: dict[str, Any]) -> None:
+    """If a replacement is cancelled and its successor held, the rollout uses that VM and waits for no scale-in."""
+    web = RunningFleet(**promise, update=quick(maxSurge=1))
+    web.ceiling = lambda: 4
+    web.edit(NEW)
+    web.until(lambda: web.sent("install"))
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.LEAVING})
+    web.hold(vm(4))
+    web.settle("Done")
+    assert (web.images, set(web.zones.values())) == ({NEW: 3}, {1})
+    assert len(web.sent("create")) == 3
