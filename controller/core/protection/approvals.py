@@ -125,6 +125,13 @@ def read_used(context: PlanningContext) -> UsedApprovals:
     return replace(used, since=None) if context.adopting else used
 
 
+def _what_limits(fleet: Fleet, members: int) -> str:
+    """Name the number that leaves no room for this many VMs."""
+    if fleet.replicas >= members and any(pool.wanted.override is not None for pool in fleet.pools):
+        return "the override"
+    return "minReplicas" if any(pool.autoscale for pool in fleet.pools) else "spec.replicas"
+
+
 def approval(  # noqa: PLR0913 -- optional parameters are keywords
     fleet: Fleet,
     removed: int,
@@ -146,7 +153,7 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
     """
     words = f"{removed} of {members} VMs would be deleted"
     if removed and adopted:
-        field = "minReplicas" if any(pool.autoscale for pool in fleet.pools) else "spec.replicas"
+        field = _what_limits(fleet, members)
         why = f"{words}, {adopted} of them because spec.adopt adds VMs; set {field} to {members} to keep all"
         return approval_for(fleet, Cause.ADOPTION, why, used, now)
     large = f"more than {APPROVAL_SHARE_PERCENT} % and more than {APPROVAL_COUNT}"

@@ -161,6 +161,18 @@ def test_adopted_vms_raise_no_count(added: int) -> None:
     assert f"set minReplicas to {3 + added} to keep all" in web.said
 
 
+def test_override_below_adopted_vms() -> None:
+    """If only an override leaves no room for an adopted VM, the advice is not to set ``replicas`` to what it is."""
+    web = ScalingFleet(replicas=3)
+    web.scenario(foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "db", zone="3"),))
+    web.skip(3)
+    web.edit(adopt=["db"], replicas=4)
+    web.run(3)
+    web.scale(2)
+    web.run(3)
+    assert "set the override to 4 to keep all" in web.said
+
+
 def scale_with_other_spec(
     web: ScalingFleet, replicas: int, minutes: float = 10, *, is_minimum: bool = False
 ) -> None:
