@@ -68,9 +68,10 @@ def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | 
     return _fleet(context).refused.get(member.name) or shortage(context)
 
 
-def refuses_successors(context: PlanningContext, pool: Pool) -> bool:
-    """Whether the limits have no room for the more expensive successors of the VMs of a pool."""
-    return any(context.pools[name].name == pool.name for name in _fleet(context).refused)
+def rollout_obstacle(context: PlanningContext, pool: Pool) -> Blocked | None:
+    """Return that the limits have no room for the more expensive successors of some VMs of a pool."""
+    refused = _fleet(context).refused.items()
+    return next((why for name, why in refused if context.pools[name].name == pool.name), None)
 
 
 def successor_obstacle(context: PlanningContext, member: Member) -> Blocked | None:

@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import Source
-from controller.core.cost.planning import refuses_successors
+from controller.core.cost.planning import rollout_obstacle
 from controller.core.disruption import windows
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
@@ -210,7 +210,7 @@ def _costs_too_much(context: PlanningContext, pool: Pool) -> bool:
     """Whether a cost limit blocks the new sizes. A lost VM then gets the size that it had."""
     if context.observed.costs is None:
         return False
-    return refuses_successors(context, pool)
+    return rollout_obstacle(context, pool) is not None
 
 
 def _is_stopped(context: PlanningContext, progress: Progress) -> bool:

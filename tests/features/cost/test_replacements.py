@@ -169,3 +169,13 @@ def test_limit_allows_one_fallback() -> None:
     web.edit(update=quick(maxSurge=0, maxUnavailable=2, steps=[]))
     web.run(40)
     assert (len(web.serving), web.zones[zone]) == (6, 2), web.transcript()
+
+
+def test_refused_rollout_replaces_no_cheap_vm() -> None:
+    """If the successors of some VMs do not fit, the others are not replaced either: they would get the earlier template."""
+    spot = {**SPOT, "baseRegular": 1}
+    web = PricedFleet(1.5, replicas=3, spot=spot, update=quick(steps=[]))
+    web.edit(NEW, spot=None)
+    web.run(30)
+    assert (web.sent("create", "delete"), web.stalled) == ([], "RolloutStuck")
+    assert "with all VMs replaced, the cost would be 3 USD an hour" in web.said
