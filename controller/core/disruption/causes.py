@@ -7,12 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.cost.planning import (
-    replacement_obstacle,
-    rollout_obstacle,
-    shortage,
-    successor_obstacle,
-)
+from controller.core.cost.planning import replacement_obstacle, shortage, successor_obstacle
 from controller.core.disruption import (
     maintenance,
     operations,
@@ -260,8 +255,7 @@ def _within_cost(context: PlanningContext, one: Candidate) -> Candidate:
     if slots.depends_on_spec(context, one):
         found = replacement_obstacle(context, one.member)
         if found is None and one.reason is Reason.DRIFTED:
-            # Its successor would fit, but get the earlier template like all new VMs of its pool.
-            found = rollout_obstacle(context, context.pools[one.member.name])
+            found = sources.cost_obstacle(context, context.pools[one.member.name])
     else:
         keeps_size = sources.has_earlier(context, context.pools[one.member.name])
         found = None if keeps_size else successor_obstacle(context, one.member)

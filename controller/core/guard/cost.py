@@ -25,11 +25,11 @@ def wanted(fleet: Fleet, observed: Observed, plan: Plan) -> int:
     recorded = parse_record(tag_values.read(observed, COST)).elements()
     allowed = Counter(one.pool for one in recorded)
     victims = set(plan.victims)
-    others = (one for one in observed.owned if one.name not in victims)
-    serving = Counter(one.pool or "" for one in others if _serves(one, observed))
+    others = [one for one in observed.owned if one.name not in victims and _serves(one, observed)]
+    serving = Counter(one.pool or "" for one in others)
     # A pool that has become smaller keeps its VMs until another one may grow.
     restarted = restarted_names(plan)
-    staying = serving - Counter(vm.pool or "" for vm in observed.owned if vm.name in restarted)
+    staying = Counter(one.pool or "" for one in others if one.name not in restarted)
     most = Counter({pool.name: max(pool.count, staying[pool.name]) for pool in fleet.pools})
     return min(fleet.count, (most & (allowed or serving)).total())
 

@@ -188,7 +188,7 @@ def _allowed(
     if progress.state is State.IDLE:
         is_known = members.good_version(context, progress) is not None
         return 0 if is_known and members.outdated(context, pool, progress) else None
-    if _costs_too_much(context, pool):
+    if cost_obstacle(context, pool):
         return 0
     # An empty pool is filled with the new template, or nearly all VMs would have to be replaced at once.
     if not members.outdated(context, pool, progress) and not progress.pause:
@@ -206,11 +206,11 @@ def _allowed(
     return min(room, sum(context.pools[name] is pool for name in leaving))
 
 
-def _costs_too_much(context: PlanningContext, pool: Pool) -> bool:
-    """Whether a cost limit blocks the new sizes. A lost VM then gets the size that it had."""
-    if context.observed.costs is None:
-        return False
-    return rollout_obstacle(context, pool) is not None
+def cost_obstacle(context: PlanningContext, pool: Pool) -> Blocked | None:
+    """Return that a cost limit blocks the new sizes. All new VMs of the pool, also successors, then get the earlier ones."""
+    progress = advance.advance(context).get(pool.name)
+    may_be_blocked = context.observed.costs and progress and progress.has_earlier
+    return rollout_obstacle(context, pool) if may_be_blocked else None
 
 
 def _is_stopped(context: PlanningContext, progress: Progress) -> bool:

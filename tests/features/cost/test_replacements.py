@@ -16,7 +16,7 @@ from providers.simulated.world.scenario import CapacityLimit, HealthFault, ZoneO
 from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
-from tests.harness.running_fleet import NEW, pools, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
 SPOT = {"evictionPolicy": "Delete"}
@@ -179,3 +179,12 @@ def test_refused_rollout_replaces_no_cheap_vm() -> None:
     web.run(30)
     assert (web.sent("create", "delete"), web.stalled) == ([], "RolloutStuck")
     assert "with all VMs replaced, the cost would be 3 USD an hour" in web.said
+
+
+def test_revert_ends_beside_refused_successors() -> None:
+    """A VM with an abandoned image is replaced, although the successors of other VMs do not fit: there is no earlier template."""
+    web = PricedFleet(1.5, replicas=3, spot={**SPOT, "baseRegular": 1}, update=quick(steps=[]))
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.edit(OLD, spot=None)
+    web.until(lambda: web.images == {OLD: 3})
