@@ -81,7 +81,7 @@ class Ending:
                 world.people.remove_obstacles(obstacles, again=visit > 0)
         world.report("I20", f"people have removed all obstacles, and it stops again: {obstacles}")
 
-    def _limit_seconds(self) -> float:
+    def _limit_seconds(self, members: int) -> float:
         """Time limit for all work: the sum of the longest waits and half of it again, and time to replace each VM."""
         world = self._world
         waits = LATE_REQUEST + CREATION_TIMEOUT + HALF_OPEN_TIME
@@ -94,7 +94,8 @@ class Ending:
         most_vms = max(world.checker.most_billed.values(), default=0)
         paced = max(4, 2 * most_vms / update["perHour"]) if "perHour" in update else 0
         hours = paced + 3 * bool(repairs_in_vain)
-        return 1.5 * longest + each_vm * world.options.max_replicas + 3600 * hours
+        # Pools share one surge, so all their VMs take turns.
+        return 1.5 * longest + each_vm * max(world.options.max_replicas, members) + 3600 * hours
 
     async def _wait_for_rest(self) -> dict[str, str] | None:
         """Wait until all fleets rest, and return the obstacle of each, which is empty if it matches its spec."""
@@ -120,7 +121,8 @@ class Ending:
                     self._check_rest(it, found[it.fleet.ref.name] or "")
                 rest = {name: obstacle or "" for name, obstacle in found.items()}
                 return None if world.finished.is_set() else rest
-            if world.now - self.began > self._limit_seconds():
+            members = max(len(it.now.members) for it in situations)
+            if world.now - self.began > self._limit_seconds(members):
                 self._report_unfinished(
                     next(it for it in situations if found[it.fleet.ref.name] is None)
                 )

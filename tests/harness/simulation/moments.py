@@ -278,7 +278,7 @@ def recorded_count(pool: Pool, moment: Moment) -> int | None:
 
 def _entry(pool: Pool, moment: Moment) -> re.Match[str] | None:
     text = tag_values.joined(moment.set_tags, tags.REPLICAS)
-    return re.search(rf"{key_of_pool(pool.name)}=(\d+)/\d+(?:;r(\d+))?", text) if text else None
+    return re.search(rf"{key_of_pool(pool.name)}=(\d+)/\d+(?:;r\??(\d+))?", text) if text else None
 
 
 def least_cost(fleet: Fleet, moments: Sequence[Moment], vms: Iterable[InstanceRecord]) -> float:
