@@ -14,12 +14,12 @@ from controller.core.autoscale.replicas import (
     parse_counts,
     stored_length,
 )
+from controller.core.migration import share
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import State
 from controller.core.model.pools import assign_pools
 from controller.core.protection import limits
 from controller.core.protection.approvals import is_scale_in_unapproved
-from controller.core.protection.requested_removal import old_vms
 from controller.core.rollout.progress import key_of_pool
 
 if TYPE_CHECKING:
@@ -104,8 +104,9 @@ def _old_vms_of(context: PlanningContext, pool: Pool) -> int:
     """The old VMs of a migration have no pool. Those that the other pools do not need count for this one."""
     others = (other for other in context.fleet.pools if other.name != pool.name)
     wanted = Counter({other.name: other.wanted.total for other in others})
-    lacking = wanted - counts.count_members(context.fleet, context.observed)
-    return max(0, old_vms(context) - lacking.total())
+    existing = counts.count_members(context.fleet, context.observed)
+    old = share.old_vms_in_place(share.resumed(context.fleet), context.observed, existing.total())
+    return max(0, old - (wanted - existing).total())
 
 
 def override_of(context: PlanningContext, pool: Pool) -> Override | None:

@@ -60,6 +60,13 @@ def whole(fleet: Fleet) -> Fleet:
     )
 
 
+def resumed(fleet: Fleet) -> Fleet:
+    """Return the fleet as it will be when the pause of its migration ends."""
+    if fleet.migration is None or fleet.migration.direction is not Direction.PAUSED:
+        return fleet
+    return replace(fleet, migration=replace(fleet.migration, direction=Direction.FORWARD))
+
+
 def with_share(fleet: Fleet, migration: Migration, observed: Observed, new: NewVms) -> Fleet:
     """Return a whole fleet with the replicas that it has for now."""
     kept = new.kept

@@ -10,6 +10,7 @@ from controller.core.autoscale.overrides import needed_consent
 from controller.core.model.autoscale import Override
 from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import MigratingFleet
+from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
 
@@ -47,6 +48,34 @@ def test_override_counts_old_vms(replicas: int, override: int) -> None:
     context = observe_context(web.fleet, seen.observed, seen.memory, now)
     wanted = Override(override, now + timedelta(hours=1))
     consent = needed_consent(context, context.fleet.pools[0], wanted)
+    assert (consent or "").startswith("14 of 16 VMs would be deleted")
+
+
+@pytest.mark.parametrize("before", ["Paused", "Back"])
+def test_override_hides_no_old_vms(before: str) -> None:
+    """A migration whose 16 replicas were edited to 2 waits for one approval, also if it continues under an override of 15."""
+    web = MigratingFleet(16, migration="Paused")
+    web.run(2)
+    web.edit(migration=before, replicas=2)
+    web.run(5)
+    ScalingFleet.scale(web, 15, minutes=600)
+    web.run(5)
+    web.edit(migration="Forward")
+    web.run(15)
+    assert (web.old_requests, web.stalled) == ([], "ApprovalNeeded")
+    assert web.plan.approval.why.startswith("14 of 16 VMs would be deleted")
+    web.least = 15
+    web.approve()
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 15)
+
+
+def test_low_override_while_paused() -> None:
+    """An override of 2 needs consent while a migration of 16 VMs is paused, because nothing asks when that continues."""
+    web = MigratingFleet(16, migration="Paused")
+    seen, now = web.one_pass(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    consent = needed_consent(context, context.fleet.pools[0], Override(2, now + timedelta(hours=1)))
     assert (consent or "").startswith("14 of 16 VMs would be deleted")
 
 
