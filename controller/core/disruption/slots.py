@@ -50,23 +50,24 @@ def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | 
 
 
 def unless_unusable(context: PlanningContext, one: Candidate) -> Candidate:
-    """Keep a working VM whose successor could not get the disks and NICs of its slot.
+    """Keep a running VM whose successor could not get the disks and NICs of its slot.
 
-    The replacements behind it wait, because the search for a usable slot could take reads of all disks in each pass.
+    Working VMs wait behind it, because the search for a usable slot could take reads of all disks in each pass.
     """
     if one.action is not Action.REPLACE or not (unusable := _unusable(context)):
         return one
     if own := unusable.get(one.member.name):
         return one.hindered(own, Effect.FORBIDS, needs_person=True)
     slot = slot_to_check(context.fleet, context.observed, one.member)
-    if slot is None or slot.key in context.observed.slots:
+    is_broken = context.health[one.member.name] is Answer.NO
+    if slot is None or is_broken or slot.key in context.observed.slots:
         return one
     return one.hindered(unusable[min(unusable)], Effect.DELAYS, needs_person=True)
 
 
 @once_per_context
 def _unusable(context: PlanningContext) -> dict[str, Blocked]:
-    """Return the obstacles in the slots that were read, by the names of their working VMs."""
+    """Return the obstacles in the slots that were read, by the names of their running VMs."""
     found = {}
     for member in context.by_phase.active if context.observed.slots else ():
         slot = slot_to_check(context.fleet, context.observed, member)

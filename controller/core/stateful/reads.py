@@ -20,6 +20,9 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.slots import SlotResource
 
+_MAY_WORK = frozenset({Phase.RUNNING, Phase.DEGRADED, Phase.UNHEALTHY})
+"""An unhealthy VM may recover, or fail its probe only because of a drain hook."""
+
 
 def vacant_slots(fleet: Fleet, observed: Observed) -> list[Slot]:
     """Return the slots that the spec wants and that no VM has, in whichever state."""
@@ -31,8 +34,8 @@ def vacant_slots(fleet: Fleet, observed: Observed) -> list[Slot]:
 
 
 def slot_to_check(fleet: Fleet, observed: Observed, member: Member) -> Slot | None:
-    """Return the slot that must be usable before a VM is replaced. A VM that is down is no loss, and its disks may be unreadable."""
-    may_work = classify(member.instance, observed.observed_at) in {Phase.RUNNING, Phase.DEGRADED}
+    """Return the slot that must be usable before a VM is replaced. One that is off is no loss, and its disks may be unreadable."""
+    may_work = classify(member.instance, observed.observed_at) in _MAY_WORK
     is_wanted = fleet.identity is not None and has_wanted_slot(fleet, member.instance)
     return slot_of(fleet.ref, member.instance) if may_work and is_wanted else None
 

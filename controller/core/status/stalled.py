@@ -75,6 +75,9 @@ _STUCK_CAUSES = {name: name for name in ("ImageMissing", "NeedsReplacement")}
 _STUCK_WAITS = (Prevented.DRAIN_STUCK, Prevented.SLOT)
 """Waits of single VMs that have one, too."""
 
+_ROOT_CAUSES = frozenset({Prevented.NO_PROGRESS, Prevented.SLOT})
+"""Reasons for which a VM stays unhealthy or a rollout stays stuck."""
+
 _FORBIDDING = frozenset({Prevented.LOCKED, Prevented.NEEDS_REPLACEMENT})
 
 REPLACEMENT_STUCK = Prevented.REPLACEMENT_STUCK.value
@@ -119,7 +122,7 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
         for found in mismatches
         if found.stalls or (found.reason == ROLLED_BACK and found.lasting)
     ]
-    yield from (stall for stall in stalling if stall[0] == Prevented.NO_PROGRESS)
+    yield from (stall for stall in stalling if stall[0] in _ROOT_CAUSES)
     yield from _stuck_rollouts(plan)
     yield from stalling
     stopped = [

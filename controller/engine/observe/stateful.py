@@ -32,7 +32,7 @@ async def read_slots(context: PassContext, observation: FleetObservation) -> Fle
 def needs_slots_to_vacate(
     _context: PassContext, observation: FleetObservation, planned: Plan
 ) -> bool:
-    """Whether the plan replaces a working VM whose slot was not read."""
+    """Whether the plan replaces a running VM whose slot was not read."""
     return bool(reads.slots_to_vacate(observation.fleet, observation.observed, planned))
 
 

@@ -7,10 +7,12 @@ from dataclasses import replace
 import pytest
 
 from controller.core.later_steps import later_steps
+from controller.core.model.hooks import HookResult
 from controller.core.model.steps import Create, Delete
 from providers.base import Health
 from providers.simulated import slot_resources
 from providers.slots import ResourceRequest
+from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
 from tests.harness.running_fleet import NEW, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
@@ -112,3 +114,26 @@ def test_forecast_moves_redundant_disks() -> None:
     steps = later_steps(web.fleet, seen.observed, seen.memory, seen.plan)
     assert [type(step) for step in steps] == [Delete, Create] * 3
     web.until(lambda: web.images[NEW] == 3)
+
+
+def test_slot_breaks_during_the_drain() -> None:
+    """A VM whose probe fails by a drain hook serves again if its slot becomes unusable during the drain."""
+    web = SlotFleet(drain=HOOK)
+    fails_the_probe(web, HookResult.PENDING)
+    web.ask(vm(2))
+    web.run(5)
+    add_stray_disk(web, "web-slot2-lun0-copy1")
+    web.run(30)
+    assert web.kinds(vm(2)) == ["drain", "restore"]
+    assert (len(web.serving), web.stalled) == (3, "SlotUnusable")
+
+
+def test_repair_needs_a_usable_slot() -> None:
+    """An unhealthy VM that runs is replaced only when its slot can get another one."""
+    web = SlotFleet(repair={"actions": ["Replace"]})
+    add_stray_disk(web, "web-slot2-lun0-copy1")
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(90)
+    assert (web.names("delete"), web.stalled) == ([], "SlotUnusable")
+    delete_disk(web, "web-slot2-lun0-copy1")
+    web.until(lambda: vm(4) in web.serving)
