@@ -25,7 +25,8 @@ from controller.core.rollout.progress import key_of_pool
 if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.autoscale import Override
-    from controller.spec.values import Pool
+    from controller.core.model.observed import Observed
+    from controller.spec.values import Fleet, Pool
 
 
 def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | None:
@@ -66,7 +67,7 @@ def refusal(context: PlanningContext, pool: Pool, override: Override) -> str | N
 def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> str | None:
     """Return why the deletions of an override would need an approval if a spec asked for them."""
     existing = counts.count_members(context.fleet, context.observed)
-    existing[pool.name] += _old_vms_of(context, pool)
+    existing[pool.name] += _old_vms_of(context.fleet, context.observed, pool)
     # These count for no approval until they have their tags back.
     untagged = len(context.members_of(pool, context.unclaimed))
     existing[pool.name] += untagged
@@ -85,11 +86,25 @@ def needed_consent(context: PlanningContext, pool: Pool, override: Override) -> 
     surplus = joining if pool.autoscale else existing[pool.name] - pool.wanted.left
     will_wait = joining or (untagged > 0 and limits.is_large_deletion(surplus, existing.total()))
     if surplus <= 0 or not (will_wait or is_scale_in_unapproved(context)):
-        return None
+        return _consent_for_migration(context)
     return (
         f"{surplus} of {existing.total()} VMs would be deleted when the override ends, "
         "for an edit that waits for approval"
     )
+
+
+def _consent_for_migration(context: PlanningContext) -> str | None:
+    """A migration that is paused or goes back asks for no approval yet, and under an override it never would."""
+    observed, resumed = context.observed, share.resumed(context.fleet)
+    if resumed.migration == context.fleet.migration:
+        return None
+    fleet = counts.with_counts(resumed, observed)
+    new = counts.count_members(fleet, observed).total()
+    existing = new + share.old_vms_in_place(fleet, observed, new)
+    removed = existing - sum(pool.wanted.left for pool in fleet.pools)
+    if not limits.is_large_deletion(removed, existing):
+        return None
+    return f"{removed} of {existing} VMs would be deleted when the migration continues and the override ends"
 
 
 def _joining(context: PlanningContext, pool: Pool, count: int) -> int:
@@ -100,13 +115,13 @@ def _joining(context: PlanningContext, pool: Pool, count: int) -> int:
     return sum(vm.name in assigned for vm in outside)
 
 
-def _old_vms_of(context: PlanningContext, pool: Pool) -> int:
+def _old_vms_of(fleet: Fleet, observed: Observed, pool: Pool) -> int:
     """The old VMs of a migration have no pool. Those that the other pools do not need count for this one."""
-    others = (other for other in context.fleet.pools if other.name != pool.name)
+    others = (other for other in fleet.pools if other.name != pool.name)
     wanted = Counter({other.name: other.wanted.total for other in others})
-    existing = counts.count_members(context.fleet, context.observed)
-    old = share.old_vms_in_place(share.resumed(context.fleet), context.observed, existing.total())
-    return max(0, old - (wanted - existing).total())
+    existing = counts.count_members(fleet, observed)
+    lacking = wanted - existing
+    return max(0, share.old_vms_in_place(fleet, observed, existing.total()) - lacking.total())
 
 
 def override_of(context: PlanningContext, pool: Pool) -> Override | None:
@@ -130,7 +145,8 @@ def with_override(
             )
         return {tags.REPLICAS: counts.formatted(fleet, observed, stored)}
     entry = stored.get(key) if is_foreign else counts.read_counts(fleet, observed).get(pool.name)
-    before = existing + _old_vms_of(context, pool) if is_foreign else pool.wanted.total
+    old = _old_vms_of(share.resumed(fleet), observed, pool)
+    before = existing + old if is_foreign else pool.wanted.total
     entry = entry or PoolCount(State(before), existing)
     first = entry.state.override
     # The VMs of the first override remain those of an override, unless demand has passed it.

@@ -61,8 +61,8 @@ def whole(fleet: Fleet) -> Fleet:
 
 
 def resumed(fleet: Fleet) -> Fleet:
-    """Return the fleet as it will be when the pause of its migration ends."""
-    if fleet.migration is None or fleet.migration.direction is not Direction.PAUSED:
+    """Return the fleet as it will be when a migration that is paused or goes back continues."""
+    if fleet.migration is None:
         return fleet
     return replace(fleet, migration=replace(fleet.migration, direction=Direction.FORWARD))
 

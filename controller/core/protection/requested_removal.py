@@ -34,9 +34,7 @@ def requested_removal(context: PlanningContext) -> int:
         return len(context.by_phase.live)
     existing, left = _existing(context), _left(context)
     with_old_vms = existing.total() + old_vms(context) - left.total()
-    # VMs that take the place of old ones only for an override go without an approval when it ends.
-    after_overrides = _old_vms_on(context) - fleet.replicas
-    return max((existing + awaited(context) - left).total(), with_old_vms, after_overrides)
+    return max((existing + awaited(context) - left).total(), with_old_vms)
 
 
 def size_before(context: PlanningContext) -> int:
@@ -44,8 +42,7 @@ def size_before(context: PlanningContext) -> int:
     if context.fleet.absent:
         return len(context.by_phase.live)
     existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
-    without_overrides = existing + awaited(context).total() - added_by_overrides(context)
-    return max(without_overrides, _old_vms_on(context))
+    return existing + awaited(context).total() - added_by_overrides(context)
 
 
 def unused_successors(context: PlanningContext) -> int:
@@ -83,12 +80,6 @@ def old_vms(context: PlanningContext) -> int:
     if context.fleet.migration is None:
         return 0
     return share.old_vms_in_place(context.fleet, context.observed, _existing(context).total())
-
-
-@once_per_context
-def _old_vms_on(context: PlanningContext) -> int:
-    """Count the old VMs that a migration will switch off, whichever new ones exist."""
-    return share.old_vms_in_place(context.fleet, context.observed, new=0)
 
 
 def evicted_of_emptied_pools(context: PlanningContext) -> list[Member]:

@@ -10,9 +10,16 @@ from controller.core.autoscale.overrides import needed_consent
 from controller.core.model.autoscale import Override
 from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import MigratingFleet
-from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
+
+
+def consent_for(web: MigratingFleet, replicas: int) -> str:
+    """Return why an override needs consent after the next pass; empty if it needs none."""
+    seen, now = web.one_pass(), web.region.clock.now
+    context = observe_context(web.fleet, seen.observed, seen.memory, now)
+    wanted = Override(replicas, now + timedelta(hours=1))
+    return needed_consent(context, context.fleet.pools[0], wanted) or ""
 
 
 def test_edit_during_a_migration() -> None:
@@ -44,39 +51,21 @@ def test_migration_to_far_fewer_vms() -> None:
 def test_override_counts_old_vms(replicas: int, override: int) -> None:
     """An override needs consent if it, or its end, leaves far fewer VMs than the old scale set has."""
     web = MigratingFleet(16, replicas=replicas)
-    seen, now = web.one_pass(), web.region.clock.now
-    context = observe_context(web.fleet, seen.observed, seen.memory, now)
-    wanted = Override(override, now + timedelta(hours=1))
-    consent = needed_consent(context, context.fleet.pools[0], wanted)
-    assert (consent or "").startswith("14 of 16 VMs would be deleted")
+    assert consent_for(web, override).startswith("14 of 16 VMs would be deleted")
 
 
-@pytest.mark.parametrize("before", ["Paused", "Back"])
-def test_override_hides_no_old_vms(before: str) -> None:
-    """A migration whose 16 replicas were edited to 2 waits for one approval, also if it continues under an override of 15."""
-    web = MigratingFleet(16, migration="Paused")
-    web.run(2)
-    web.edit(migration=before, replicas=2)
+@pytest.mark.parametrize("direction", ["Paused", "Back"])
+@pytest.mark.parametrize("old_on", [20, 14])
+def test_override_of_a_stopped_migration(direction: str, old_on: int) -> None:
+    """While a migration does not go forward, an override needs consent only after an edit that will need an approval."""
+    web = MigratingFleet(20, update={"maxSurge": 2})
+    web.until(lambda: web.vms and len(web.old_on) <= old_on)
+    web.edit(migration=direction)
     web.run(5)
-    ScalingFleet.scale(web, 15, minutes=600)
-    web.run(5)
-    web.edit(migration="Forward")
-    web.run(15)
-    assert (web.old_requests, web.stalled) == ([], "ApprovalNeeded")
-    assert web.plan.approval.why.startswith("14 of 16 VMs would be deleted")
-    web.least = 15
-    web.approve()
-    web.converge()
-    assert (web.old_on, len(web.serving)) == (set(), 15)
-
-
-def test_low_override_while_paused() -> None:
-    """An override of 2 needs consent while a migration of 16 VMs is paused, because nothing asks when that continues."""
-    web = MigratingFleet(16, migration="Paused")
-    seen, now = web.one_pass(), web.region.clock.now
-    context = observe_context(web.fleet, seen.observed, seen.memory, now)
-    consent = needed_consent(context, context.fleet.pools[0], Override(2, now + timedelta(hours=1)))
-    assert (consent or "").startswith("14 of 16 VMs would be deleted")
+    assert consent_for(web, 20) == ""
+    web.least = 6
+    web.edit(replicas=6)
+    assert "would be deleted when the migration continues" in consent_for(web, 20)
 
 
 def test_way_back() -> None:
