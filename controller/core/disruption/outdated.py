@@ -117,7 +117,9 @@ def _obstacle(
         return paused, effect, progress.pause is not Pause.ASKED
     is_rollback = progress.state is State.ROLLED_BACK
     if context.observed.versions_error or members.wanted_version(context, pool, progress) is None:
-        return sources.unknown_template(context), Effect.HALTS, is_rollback
+        unread_for = context.now - (context.memory.store_unread_since or context.now)
+        is_overdue = unread_for >= failures.progress_deadline(context.fleet)
+        return sources.unknown_template(context), Effect.HALTS, is_rollback or is_overdue
     if is_rollback and failures.rollback_obstacle(context, progress):
         words = "the image of the earlier template no longer exists; edit the template"
         return Blocked(Prevented.TEMPLATE_UNKNOWN, words), Effect.HALTS, True

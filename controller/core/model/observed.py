@@ -256,6 +256,7 @@ class Memory:
         versions: Templates and sizes that the pools have or had; None before the store has been read.
         stored_versions: Digests of those that are in the store.
         versions_read_at: When the store was last read.
+        store_unread_since: Since when each read of it has failed; None if the last one succeeded.
         store_error: Why the store could not be read or written then; empty if it could.
         images: Whether each image exists, and when that was read.
         tagged: VMs that were given the tags of the spec, with a digest of these tags and the time.
@@ -303,6 +304,7 @@ class Memory:
     versions: tuple[PoolVersion, ...] | None = field(default=None, repr=False)
     stored_versions: frozenset[str] = frozenset()
     versions_read_at: datetime | None = None
+    store_unread_since: datetime | None = field(default=None, kw_only=True)
     store_error: str = ""
     images: tuple[tuple[str, bool | None, datetime], ...] = ()
     tagged: tuple[tuple[str, str, datetime], ...] = ()

@@ -72,13 +72,15 @@ async def _read(fleet: Fleet, store: TemplateStore, observed: Observed, memory: 
     try:
         stored = await store.read(fleet.ref)
     except ProviderError as error:
-        return replace(memory, store_error=error.message)
+        since = memory.store_unread_since or observed.observed_at
+        return replace(memory, store_error=error.message, store_unread_since=since)
     digests = frozenset(map(versions.digest_of, stored))
     return replace(
         memory,
         versions=(*stored, *(memory.versions or ())),
         stored_versions=digests,
         store_error="",
+        store_unread_since=None,
     )
 
 

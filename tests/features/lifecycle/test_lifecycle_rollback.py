@@ -335,14 +335,15 @@ class UnreadableStore(MemoryTemplateStore):
 
 
 def test_unreadable_store_delays_rollout() -> None:
-    """While the stored templates cannot be read, a rollout waits and says why."""
+    """While the stored templates cannot be read, a rollout waits and says why, and after the progress deadline it is stalled."""
     web = RunningFleet(replicas=2, update=quick())
     working, web.services = web.services, replace(web.services, templates=UnreadableStore())
     web.new_process()
     web.edit(NEW)
-    web.run(20)
-    assert web.requests == []
-    assert "cannot be read" in web.said
+    web.run(3)
+    assert (web.stalled, "cannot be read" in web.said) == (None, True)
+    web.run(30)
+    assert (web.requests, web.stalled) == ([], "RolloutStuck")
     web.services = working
     web.converge()
     assert web.images == {NEW: 2}
