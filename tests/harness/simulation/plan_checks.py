@@ -63,6 +63,7 @@ def violations(
         found += [("I10", words) for words in quorum_is_kept(observed, plan, traits)]
     found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]
     listed = _all_open_serials_listed(observed)
+    excluded = fleet.placement.excluded if fleet else frozenset()
     for seen, part in () if _has_own_order(traits) else _pools(observed, plan, traits, fleet):
         if not listed:
             found += [("I10", words) for words in running_stay_during_scale_out(seen, part)]
@@ -70,12 +71,12 @@ def violations(
             # VMs whose deletion may still arrive are deleted first, whatever their state and zone.
             continue
         if not _spread_decides(seen, part, traits):
-            found += [("I10", words) for words in not_running_deleted_first(seen, part)]
+            found += [("I10", words) for words in not_running_deleted_first(seen, part, excluded)]
         if (
             not report.memory.unavailable
             and not report.memory.half_open
             and traits.is_plainly_spread
-            and not (fleet and fleet.placement.excluded)
+            and not excluded
             and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
@@ -120,13 +121,20 @@ def _is_substitute(observed: Observed, plan: Plan, member: Member) -> bool:
     originals = {vm.name: vm.instance.tags.get(REPLACES) for vm in observed.owned}
     if originals.get(member.name) in originals:
         return True
-    counted = {vm.name for vm in observed.owned if _phase(observed, vm) is not Phase.DELETING}
-    counted.difference_update(plan.replacing)
-    places = {name: originals[name] or name for name in counted}
+    places = _places(observed, plan)
     is_second = any(
         name < member.name and place == places.get(member.name) for name, place in places.items()
     )
     return is_second and len(set(places.values())) <= plan.desired
+
+
+def _places(observed: Observed, plan: Plan) -> dict[str, str]:
+    """Return the place of each VM that counts: the name of the VM that it was created for, or else its own."""
+    return {
+        vm.name: vm.instance.tags.get(REPLACES) or vm.name
+        for vm in observed.owned
+        if _phase(observed, vm) is not Phase.DELETING and vm.name not in plan.replacing
+    }
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
@@ -234,14 +242,21 @@ def _all_open_serials_listed(observed: Observed) -> bool:
     return serials is None or listed.issuperset(range(serials.floor, serials.next))
 
 
-def not_running_deleted_first(observed: Observed, plan: Plan) -> Iterator[str]:
-    """I10: a scale-in deletes VMs that do not run before VMs that run."""
+def not_running_deleted_first(
+    observed: Observed, plan: Plan, excluded: frozenset[str]
+) -> Iterator[str]:
+    """I10: a scale-in deletes VMs that do not run before VMs that run.
+
+    If substitutes are the whole surplus, no lower count allows that. Then these go, or VMs of ``excluded`` zones in their place.
+    """
+    is_shrinking = len(set(_places(observed, plan).values())) > plan.desired
     gone, scaled = set(plan.victims), _scale_in_victims(plan)
     serving = [
         one.name
         for one in observed.owned
         if one.name in scaled and _phase(observed, one) is Phase.RUNNING
         if not _is_substitute(observed, plan, one)
+        if is_shrinking or one.instance.zone not in excluded
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
     # A failed VM that goes into quarantine leaves its pool with this plan, too.
