@@ -101,7 +101,8 @@ def _consent_for_migration(context: PlanningContext) -> str | None:
     fleet = counts.with_counts(resumed, observed)
     new = counts.count_members(fleet, observed).total()
     existing = new + share.old_vms_in_place(fleet, observed, new)
-    removed = existing - sum(pool.wanted.left for pool in fleet.pools)
+    # A lower override ends with this one.
+    removed = existing - sum(max(pool.wanted.left, pool.replicas) for pool in fleet.pools)
     if not limits.is_large_deletion(removed, existing):
         return None
     return f"{removed} of {existing} VMs would be deleted when the migration continues and the override ends"

@@ -10,6 +10,7 @@ from controller.core.autoscale.overrides import needed_consent
 from controller.core.model.autoscale import Override
 from controller.core.plan import observe_context
 from tests.harness.migrating_fleet import MigratingFleet
+from tests.harness.scaling_fleet import ScalingFleet
 
 pytestmark = pytest.mark.slow
 
@@ -66,6 +67,14 @@ def test_override_of_a_stopped_migration(direction: str, old_on: int) -> None:
     web.least = 6
     web.edit(replicas=6)
     assert "would be deleted when the migration continues" in consent_for(web, 20)
+
+
+def test_low_override_is_corrected() -> None:
+    """During a pause, an override of 2 can be raised to the 16 replicas without consent."""
+    web = MigratingFleet(16, migration="Paused")
+    web.run(2)
+    ScalingFleet.scale(web, 2)
+    assert consent_for(web, 16) == ""
 
 
 def test_way_back() -> None:
