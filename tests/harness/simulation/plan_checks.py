@@ -249,14 +249,20 @@ def not_running_deleted_first(
 
     If substitutes are the whole surplus, no lower count allows that. Then these go, or VMs of ``excluded`` zones in their place.
     """
-    is_shrinking = len(set(_places(observed, plan).values())) > plan.desired
+    in_place = Counter(_places(observed, plan).values())
+    is_shrinking = len(in_place) > plan.desired
+    given_up = {
+        vm.name
+        for vm in observed.owned
+        if vm.instance.zone in excluded and not vm.adopted and in_place[vm.name] <= 1
+    }
     gone, scaled = set(plan.victims), _scale_in_victims(plan)
     serving = [
         one.name
         for one in observed.owned
         if one.name in scaled and _phase(observed, one) is Phase.RUNNING
         if not _is_substitute(observed, plan, one)
-        if is_shrinking or one.instance.zone not in excluded
+        if is_shrinking or one.name not in given_up
     ]
     kept = {*(one.instance for one in plan.blocked), *plan.replacing}
     # A failed VM that goes into quarantine leaves its pool with this plan, too.
