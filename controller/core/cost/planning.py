@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.cost import estimate
+from controller.core.cost import borrowed, estimate
 from controller.core.cost.allowance import Allowance
-from controller.core.cost.record import PoolVm, format_record, in_pool, parse_record, parse_surplus
+from controller.core.cost.record import PoolVm, by_pool, format_record, in_pool, parse_record
 from controller.core.cost.terms import Terms, new_vm
 from controller.core.model import tag_values, tags
 from controller.core.model.cost_limits import CostFacts
@@ -175,20 +175,7 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     if not _fleet(context).terms.facts.limits:
         return ""
     allowed = allowance_after(context, draft).allowed
-    return format_record(allowed, _without_part(context, _by_pool(allowed)))
-
-
-def _without_part(context: PlanningContext, allowed: Counter[str]) -> Counter[str]:
-    """Count the existing VMs of each pool whose part other pools may take. An edit can make them stay after all."""
-    fleet, by_phase = _fleet(context), context.by_phase
-    present = Counter(fleet.actual[vm.name].pool for vm in (*by_phase.active, *by_phase.outside))
-    once_allowed = _by_pool(fleet.recorded) + _recorded_surplus(context)
-    surplus = (present & once_allowed) - allowed
-    return Counter({pool: count for pool, count in surplus.items() if allowed.keys() - {pool}})
-
-
-def _recorded_surplus(context: PlanningContext) -> Counter[str]:
-    return parse_surplus(tag_values.read(context.observed, tags.COST))
+    return format_record(allowed, borrowed.unused(context, _fleet(context).recorded, allowed))
 
 
 @once_per_context
@@ -208,6 +195,9 @@ def _fleet(context: PlanningContext) -> _Fleet:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
+    for name, number in borrowed.taken_back(context, recorded).items():
+        vacant = recorded - Counter(actual[vm.name] for vm in context.by_phase.active)
+        recorded -= _first(terms, _of_pool(vacant, name), number)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
 
@@ -289,7 +279,6 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
         kept += _first(terms, before - taken, min(number, before.total() - taken.total()))
     # If a name was requested for two pools, the one that did not get the VM has not lost one.
-    # Neither has one that was to get the part of a surplus VM, if that stays.
     unrecorded = _count_unrecorded(context, fleet, counted, kept)
     vacancies = max(recorded.total() - kept.total(), vacant.total() - unrecorded)
     vacant = _first(terms, vacant, vacancies)
@@ -308,14 +297,14 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
 def _count_unrecorded(
     context: PlanningContext, fleet: _Fleet, members: Iterable[Member], kept: Counter[PoolVm]
 ) -> int:
-    """Count the VMs that were just added to a pool or are wanted again, although the record has no part for them there."""
+    """Count the VMs that were just added to a pool although the record has no part for them there."""
     added = Counter(
         fleet.counted[vm.name].pool
         for vm in members
         if context.open_serials.is_open(vm.name) and tags.REPLACES not in vm.instance.tags
     )
-    beyond = _by_pool(kept) - _by_pool(fleet.recorded)
-    return ((added + _recorded_surplus(context)) & beyond).total()
+    beyond = by_pool(kept) - by_pool(fleet.recorded)
+    return (added & beyond).total()
 
 
 def _parts(context: PlanningContext, fleet: _Fleet, names: Sequence[str]) -> dict[str, PoolVm]:
@@ -361,10 +350,6 @@ def _leaving_slots(context: PlanningContext, counted: Iterable[str]) -> list[Mem
     fleet, names = context.fleet, set(counted)
     others = (vm for vm in context.observed.owned if fleet.identity and vm.name not in names)
     return [vm for vm in others if has_wanted_slot(fleet, vm.instance)]
-
-
-def _by_pool(vms: Counter[PoolVm]) -> Counter[str]:
-    return Counter(vm.pool for vm in vms.elements())
 
 
 def _of_pool(vms: Counter[PoolVm], pool: str) -> Counter[PoolVm]:

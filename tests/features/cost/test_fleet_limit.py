@@ -529,19 +529,3 @@ def test_started_warm_vm_takes_no_vacancy() -> None:
     web.needs = 3
     web.run(30)
     assert web.serving_by_pool()["b"] == 2
-
-
-@pytest.mark.parametrize(("limit", "vms", "stalled"), [(3, 3, "CostLimit"), (4, 4, None)])
-def test_pool_takes_its_part_back(limit: int, vms: int, stalled: str | None) -> None:
-    """If a pool wants a VM again whose part another pool has not used yet, that one grows only within the limit."""
-    web = PricedFleet(limit, **pools(a=2, b=1))
-    web.scenario(capacity=(CapacityLimit(instances=0),))
-    web.edit(**pools(a=1, b=2))
-    web.run(10)
-    web.edit(**pools(a=2, b=2))
-    web.run(10)
-    web.scenario(capacity=())
-    web.new_process()
-    web.run(90)
-    assert (len(web.vms), web.stalled) == (vms, stalled)
-    assert {vm(1), vm(2), vm(3)} <= web.serving

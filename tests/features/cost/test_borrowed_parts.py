@@ -1,0 +1,68 @@
+"""An edit wants surplus VMs again, while no VM could be created with their part of the cost limit."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controller.core.model import tags
+from providers.simulated.world.scenario import CapacityLimit
+from tests.features.cost.priced import LARGE, SMALL, PricedFleet
+from tests.harness.running_fleet import pools, vm
+
+pytestmark = pytest.mark.slow
+
+
+def edit_without_capacity(web: PricedFleet, *edits: dict[str, Any]) -> None:
+    """Make the edits while each creation fails, and let a new process continue when capacity is back."""
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    for edit in edits:
+        web.edit(**edit)
+        web.run(10)
+    web.scenario(capacity=())
+    web.new_process()
+    web.run(40)
+
+
+def lose_vm_of(web: PricedFleet, pool: str) -> None:
+    web.lose(next(name for name, record in web.vms.items() if record.tags[tags.POOL] == pool))
+
+
+@pytest.mark.parametrize(("limit", "stalled"), [(3, "CostLimit"), (4, None)])
+def test_pool_takes_its_part_back(limit: int, stalled: str | None) -> None:
+    """The pool that had borrowed the part grows only within the limit."""
+    web = PricedFleet(limit, **pools(a=2, b=1))
+    edit_without_capacity(web, pools(a=1, b=2), pools(a=2, b=2))
+    assert (len(web.vms), web.stalled) == (limit, stalled)
+    assert {vm(1), vm(2), vm(3)} <= web.serving
+
+
+def test_large_vm_takes_two_parts_back() -> None:
+    """Two small VMs that fitted in place of a large one are both not created."""
+
+    def sized(large: int, small: int) -> dict[str, Any]:
+        spec = pools(a=large, b=small)
+        spec["pools"][0]["sizes"], spec["pools"][1]["sizes"] = [LARGE], [SMALL]
+        return spec
+
+    web = PricedFleet(5, **sized(2, 1))
+    edit_without_capacity(web, sized(1, 3), sized(2, 3))
+    assert web.sizes == {LARGE: 2, SMALL: 1}
+
+
+@pytest.mark.parametrize(("growing", "short"), ["bc", "cb"])
+def test_third_pool_keeps_its_part(growing: str, short: str) -> None:
+    """A pool that has borrowed nothing gets its lost VM again."""
+    web, others = PricedFleet(4, **pools(a=2, b=1, c=1)), {growing: 2, short: 1}
+    lose_vm_of(web, short)
+    edit_without_capacity(web, pools(a=1, **others), pools(a=2, **others))
+    assert (web.serving_by_pool()[short], len(web.vms)) == (1, 4)
+
+
+def test_undone_edit_takes_no_part() -> None:
+    """Above the limit, a lost VM is replaced although the scale-in of another pool is undone."""
+    web = PricedFleet(3, **pools(a=2, b=2))
+    lose_vm_of(web, "b")
+    edit_without_capacity(web, pools(a=1, b=2), pools(a=2, b=2))
+    assert web.serving_by_pool()["b"] == 2
