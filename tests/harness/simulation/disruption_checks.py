@@ -369,13 +369,17 @@ class DisruptionChecker(InvariantChecker):
     def _serves(self, vm: InstanceRecord) -> bool:
         return self.works(vm) and not self._is_drained(vm)
 
-    def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
-        """Remember the true state."""
+    def observation_answered(
+        self, process: Process, ref: ScaleSetRef, began: Moment | None = None
+    ) -> None:
+        """Remember the true state. A slow answer can show the one in which its observation ``began``."""
         super().observation_answered(process, ref)
         moment = self.moment(ref)
         this = self._passes.get((process, ref.name))
         if this is None or this.is_over:
             this = self._passes[process, ref.name] = _Pass()
+            if began and moment.at - began.at >= 1:
+                this.moments.append(began)
         this.moments.append(moment)
         for key in moment.progress:
             self.first_on_record.setdefault((ref.name, key), moment.at)

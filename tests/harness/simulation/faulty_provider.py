@@ -54,11 +54,13 @@ class FaultyProvider(Middleware):
         """Observe the scale set, with read faults, and tell the invariant checker."""
 
         async def read() -> ScaleSetSnapshot:
+            # Only the adapter takes time between reading a state and returning it.
+            began = self._world.checker.moment(ref) if self._world.options.arm else None
             seen = await self.inner.observe(ref, names, leftovers)
             # As in the adapter, the time of an observation is that of the process.
             seen = replace(seen, observed_at=self._clock.now)
             self._world.checker.observation_arrived(self._process, ref, names)
-            self._world.checker.observation_answered(self._process, ref)
+            self._world.checker.observation_answered(self._process, ref, began)
             return self._with_read_faults(ref, seen, whole=names is None)
 
         what = "list" if names is None else ("leftovers" if leftovers else "named")
