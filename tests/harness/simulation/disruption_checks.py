@@ -379,7 +379,8 @@ class DisruptionChecker(InvariantChecker):
         if this is None or this.is_over:
             this = self._passes[process, ref.name] = _Pass()
             if began and moment.at - began.at >= 1:
-                this.moments.append(began)
+                # The process knows the time, so only the state is old.
+                this.moments.append(replace(began, at=moment.at))
         this.moments.append(moment)
         for key in moment.progress:
             self.first_on_record.setdefault((ref.name, key), moment.at)
