@@ -14,42 +14,62 @@ from controller.core.model.availability import Phase, classify
 from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from controller.core.context.planning_context import PlanningContext
     from controller.core.cost.record import PoolVm
+    from controller.core.cost.terms import Terms
+    from controller.core.model.observed import Member
 
 
 def unused(
     context: PlanningContext, recorded: Counter[PoolVm], allowed: Counter[PoolVm]
 ) -> Counter[str]:
     """Count the borrowed parts among the ``allowed`` ones for which no creation has succeeded yet, by pool name."""
-    parts, present = by_pool(allowed), _present(context)
+    parts, members = by_pool(allowed), _members(context)
+    present = Counter(context.pools[vm.name].name for vm in members)
     borrowed = _read(context) + (parts - by_pool(recorded))
     if not (present - parts or context.by_phase.outside):
         return Counter()
     creating = Counter(
         context.pools[vm.name].name
-        for vm in context.by_phase.active
+        for vm in members
         if classify(vm.instance, context.now) is Phase.CREATING
     )
     return borrowed & (parts - (present - creating))
 
 
-def taken_back(context: PlanningContext, recorded: Counter[PoolVm]) -> Counter[str]:
-    """Count the borrowed parts that each pool loses, because a VM that had given up its part stays."""
+def taken_back(
+    context: PlanningContext, terms: Terms, recorded: Counter[PoolVm], actual: Mapping[str, PoolVm]
+) -> Counter[PoolVm]:
+    """Return the unused borrowed parts that pay for VMs which are wanted again. ``actual`` has the kind of each VM."""
     if not (borrowed := _read(context)):
-        return borrowed
-    parts, present = by_pool(recorded), _present(context)
+        return Counter()
+    present = Counter(actual[vm.name] for vm in _members(context))
+    parts, in_pools = by_pool(recorded), by_pool(present)
     wanted = Counter({pool.name: pool.wanted.desired for pool in context.fleet.pools})
-    wanted_again = (present & wanted) - parts
-    return borrowed & (parts - present) if wanted_again else Counter()
+    surplus = _up_to(terms, present - recorded, in_pools - parts)
+    vacant = _up_to(terms, recorded - present, borrowed & (parts - in_pools))
+    taken: Counter[PoolVm] = Counter()
+    for part in vacant.elements():
+        if terms.costs_more(recorded, _up_to(terms, recorded + surplus - taken, wanted)):
+            taken[part] += 1
+    return taken
+
+
+def _up_to(terms: Terms, vms: Counter[PoolVm], numbers: Counter[str]) -> Counter[PoolVm]:
+    """Return at most these numbers of VMs of each pool, the most expensive first."""
+    found: Counter[PoolVm] = Counter()
+    for kind in sorted(vms, key=terms.by_price, reverse=True):
+        found[kind] = min(vms[kind], numbers[kind.pool] - by_pool(found)[kind.pool])
+    return +found
 
 
 def _read(context: PlanningContext) -> Counter[str]:
     return parse_borrowed(tag_values.read(context.observed, tags.COST))
 
 
-def _present(context: PlanningContext) -> Counter[str]:
-    """Count the VMs of each pool. A VM and its successor count once."""
-    active = context.by_phase.active
-    doubles = find_doubles(context, active)
-    return Counter(context.pools[vm.name].name for vm in active if vm.name not in doubles)
+def _members(context: PlanningContext) -> list[Member]:
+    """Return the VMs that count. A VM and its successor count once."""
+    doubles = find_doubles(context, context.by_phase.active)
+    return [vm for vm in context.by_phase.active if vm.name not in doubles]

@@ -195,9 +195,7 @@ def _fleet(context: PlanningContext) -> _Fleet:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
-    for name, number in borrowed.taken_back(context, recorded).items():
-        vacant = recorded - Counter(actual[vm.name] for vm in context.by_phase.active)
-        recorded -= _first(terms, _of_pool(vacant, name), number)
+    recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
 

@@ -66,3 +66,20 @@ def test_undone_edit_takes_no_part() -> None:
     lose_vm_of(web, "b")
     edit_without_capacity(web, pools(a=1, b=2), pools(a=2, b=2))
     assert web.serving_by_pool()["b"] == 2
+
+
+@pytest.mark.parametrize("wanted", [2, 3])
+def test_half_undone_move(wanted: int) -> None:
+    """Above the limit, a fleet keeps its four VMs if one of two surplus ones is wanted again."""
+    web = PricedFleet(3, **pools(a=3, b=1))
+    web.missing = wanted - 2
+    edit_without_capacity(web, pools(a=1, b=3), pools(a=2, b=wanted))
+    assert (web.serving_by_pool()["b"], len(web.serving)) == (2, 4)
+
+
+def test_lost_vm_gets_its_part_back() -> None:
+    """Above the limit, a pool replaces its lost VM after a move to another pool is undone."""
+    web = PricedFleet(3, **pools(a=3, b=1))
+    lose_vm_of(web, "a")
+    edit_without_capacity(web, pools(a=1, b=3), pools(a=3, b=1))
+    assert web.serving_by_pool()["a"] == 3
