@@ -23,12 +23,11 @@ if TYPE_CHECKING:
 
 
 def unused(
-    context: PlanningContext, recorded: Counter[PoolVm], allowed: Counter[PoolVm]
-) -> Counter[str]:
-    """Count the borrowed parts among the ``allowed`` ones for which no creation has succeeded yet, by pool name."""
+    context: PlanningContext, terms: Terms, recorded: Counter[PoolVm], allowed: Counter[PoolVm]
+) -> Counter[PoolVm]:
+    """Return the borrowed parts among the ``allowed`` ones for which no creation has succeeded yet."""
     parts, members = by_pool(allowed), _members(context)
     present = Counter(context.pools[vm.name].name for vm in members)
-    borrowed = _read(context) + (parts - by_pool(recorded))
     if not (present - parts or context.by_phase.outside):
         return Counter()
     creating = Counter(
@@ -36,7 +35,10 @@ def unused(
         for vm in members
         if classify(vm.instance, context.now) is Phase.CREATING
     )
-    return borrowed & (parts - (present - creating))
+    before = _read(context)
+    numbers = (by_pool(before) + (parts - by_pool(recorded))) & (parts - (present - creating))
+    # Another attempt can give a part another size.
+    return _up_to(terms, (before + (allowed - recorded)) & allowed, numbers)
 
 
 def taken_back(
@@ -49,10 +51,14 @@ def taken_back(
     parts, in_pools = by_pool(recorded), by_pool(present)
     wanted = Counter({pool.name: pool.wanted.desired for pool in context.fleet.pools})
     surplus = _up_to(terms, present - recorded, in_pools - parts)
-    vacant = _up_to(terms, recorded - present, borrowed & (parts - in_pools))
+    vacant = _up_to(terms, (recorded - present) & borrowed, parts - in_pools)
+    without_move = recorded + surplus - vacant
     taken: Counter[PoolVm] = Counter()
     for part in vacant.elements():
-        if terms.costs_more(recorded, _up_to(terms, recorded + surplus - taken, wanted)):
+        after = _up_to(terms, recorded + surplus - taken, wanted)
+        # Half of a move to cheaper VMs costs more than all of it, and is still no growth.
+        grows = after.total() > recorded.total() or terms.costs_more(without_move, after)
+        if grows and terms.costs_more(recorded, after):
             taken[part] += 1
     return taken
 
@@ -65,7 +71,7 @@ def _up_to(terms: Terms, vms: Counter[PoolVm], numbers: Counter[str]) -> Counter
     return +found
 
 
-def _read(context: PlanningContext) -> Counter[str]:
+def _read(context: PlanningContext) -> Counter[PoolVm]:
     return parse_borrowed(tag_values.read(context.observed, tags.COST))
 
 

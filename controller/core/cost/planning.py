@@ -172,10 +172,11 @@ def update_record(context: PlanningContext, draft: PlanDraft) -> None:
 
 def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     """Return the value of ``evenkeel-cost`` after a plan."""
-    if not _fleet(context).terms.facts.limits:
+    fleet = _fleet(context)
+    if not fleet.terms.facts.limits:
         return ""
     allowed = allowance_after(context, draft).allowed
-    return format_record(allowed, borrowed.unused(context, _fleet(context).recorded, allowed))
+    return format_record(allowed, borrowed.unused(context, fleet.terms, fleet.recorded, allowed))
 
 
 @once_per_context

@@ -1,7 +1,7 @@
 """The tag ``evenkeel-cost``: the VMs that the cost limits have allowed, so that a lost one can be told from growth.
 
 An entry is ``POOL/SIZE/KIND=COUNT``. The kind is ``r`` for Regular or ``s`` for Spot, and ``w`` with a Windows licence.
-``POOL+COUNT`` says how many of these parts a pool has borrowed and not used yet. Older versions skip it.
+Parts that are borrowed and not used yet are listed again after a ``+``. Older versions skip those entries.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _ENTRY = re.compile(r"([\w.-]*)/([\w.-]+)/([rs])(w?)=([0-9]{1,4})", re.ASCII)
-_BORROWED = re.compile(r"([\w.-]*)\+([0-9]{1,4})", re.ASCII)
 
 
 class PoolVm(NamedTuple):
@@ -47,18 +46,19 @@ def parse_record(text: str) -> Counter[PoolVm]:
     return found
 
 
-def parse_borrowed(text: str) -> Counter[str]:
-    """Return the borrowed parts in ``evenkeel-cost``, by pool name."""
-    entries = filter(None, map(_BORROWED.fullmatch, text.split()))
-    return Counter({entry[1]: int(entry[2]) for entry in entries})
+def parse_borrowed(text: str) -> Counter[PoolVm]:
+    """Return the borrowed parts in ``evenkeel-cost``."""
+    return parse_record(" ".join(entry[1:] for entry in text.split() if entry.startswith("+")))
 
 
-def format_record(allowed: Mapping[PoolVm, int], borrowed: Mapping[str, int] | None = None) -> str:
+def format_record(
+    allowed: Mapping[PoolVm, int], borrowed: Mapping[PoolVm, int] | None = None
+) -> str:
     """Return the value of ``evenkeel-cost``. VMs that it has no room for count only while they exist."""
     text = " ".join(
-        f"{pool}/{vm.size}/{'s' if vm.priority is Priority.SPOT else 'r'}{'w' * vm.is_windows}={count}"
-        for (pool, vm), count in sorted(allowed.items())
+        f"{mark}{pool}/{vm.size}/{'s' if vm.priority is Priority.SPOT else 'r'}{'w' * vm.is_windows}={count}"
+        for mark, parts in (("", allowed), ("+", borrowed or {}))
+        for (pool, vm), count in sorted(parts.items())
         if count > 0
     )
-    text += "".join(f" {pool}+{count}" for pool, count in sorted((borrowed or {}).items()))
     return " ".join(tag_values.split(text)[: tag_values.MAX_PARTS])

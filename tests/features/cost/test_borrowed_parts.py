@@ -25,6 +25,12 @@ def edit_without_capacity(web: PricedFleet, *edits: dict[str, Any]) -> None:
     web.run(40)
 
 
+def sized(large: int, small: int) -> dict[str, Any]:
+    spec = pools(a=large, b=small)
+    spec["pools"][0]["sizes"], spec["pools"][1]["sizes"] = [LARGE], [SMALL]
+    return spec
+
+
 def lose_vm_of(web: PricedFleet, pool: str) -> None:
     web.lose(next(name for name, record in web.vms.items() if record.tags[tags.POOL] == pool))
 
@@ -40,12 +46,6 @@ def test_pool_takes_its_part_back(limit: int, stalled: str | None) -> None:
 
 def test_large_vm_takes_two_parts_back() -> None:
     """Two small VMs that fitted in place of a large one are both not created."""
-
-    def sized(large: int, small: int) -> dict[str, Any]:
-        spec = pools(a=large, b=small)
-        spec["pools"][0]["sizes"], spec["pools"][1]["sizes"] = [LARGE], [SMALL]
-        return spec
-
     web = PricedFleet(5, **sized(2, 1))
     edit_without_capacity(web, sized(1, 3), sized(2, 3))
     assert web.sizes == {LARGE: 2, SMALL: 1}
@@ -83,3 +83,25 @@ def test_lost_vm_gets_its_part_back() -> None:
     lose_vm_of(web, "a")
     edit_without_capacity(web, pools(a=1, b=3), pools(a=3, b=1))
     assert web.serving_by_pool()["a"] == 3
+
+
+def test_half_of_a_move_to_smaller_vms() -> None:
+    """Above the limit, the large VM that is still surplus gets its small successor."""
+    web = PricedFleet(5, **sized(3, 1))
+    edit_without_capacity(web, sized(1, 3), sized(2, 2))
+    assert web.sizes == {LARGE: 2, SMALL: 2}
+
+
+def test_spot_part_goes_back() -> None:
+    """A pool that has borrowed the part of a Spot VM keeps that of its lost Regular one."""
+
+    def mixed(**replicas: int) -> dict[str, Any]:
+        spec = pools(**replicas)
+        for pool, base in zip(spec["pools"], (0, 2), strict=True):
+            pool.update(sizes=[SMALL], spot={"evictionPolicy": "Delete", "baseRegular": base})
+        return spec
+
+    web = PricedFleet(2, **mixed(a=2, b=2))
+    lose_vm_of(web, "b")
+    edit_without_capacity(web, mixed(a=1, b=3), mixed(a=2, b=3))
+    assert sum(record.priority == "Regular" for record in web.vms.values()) == 2
