@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -200,8 +200,10 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         context, one
     )
     if obstacle:
-        # The scale-in empties a slot that is no longer wanted.
-        ends = obstacle.until is not None or has_surplus_slot(context.fleet, one.member.instance)
+        # The scale-in empties a slot that is no longer wanted, so nothing waits for its successor.
+        is_surplus = has_surplus_slot(context.fleet, one.member.instance)
+        obstacle = replace(obstacle, optional=True) if is_surplus else obstacle
+        ends = is_surplus or obstacle.until is not None
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=not ends)
     one = outdated.with_permitted_template(context, one)
     one = slots.unless_unusable(context, one)

@@ -257,6 +257,19 @@ def test_surplus_slot_need_not_move() -> None:
     assert (web.stalled, web.names("delete")) == (None, [surplus.name])
 
 
+def test_surplus_slot_is_not_the_reason() -> None:
+    """If a surplus VM in a lost zone stays for a stopped VM, the fleet is stalled for that one, not for disks that need not move."""
+    web = SlotFleet()
+    surplus = web.slots["3"]
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.edit(replicas=2, identity={"lostZones": [surplus.zone]})
+    web.run(30)
+    assert (web.stalled, web.names("delete")) == ("Availability", [])
+    web.by_hand(vm(1), PowerOperation.START)
+    web.converge()
+    assert web.names("delete") == [surplus.name]
+
+
 def give_up_and_take_back(web: SlotFleet, other_zone: str) -> None:
     """Name the zone of slot 2 as lost for one pass, and go on without that in a new process."""
     lose(web, otherZone=other_zone)
