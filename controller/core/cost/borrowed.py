@@ -52,7 +52,8 @@ def taken_back(
     wanted = Counter({pool.name: pool.wanted.desired for pool in context.fleet.pools})
     surplus = _up_to(terms, present - recorded, in_pools - parts)
     vacant = _up_to(terms, (recorded - present) & borrowed, parts - in_pools)
-    without_move = recorded + surplus - vacant
+    outside = Counter(actual[vm.name] for vm in context.by_phase.outside)
+    without_move = (recorded | outside) + surplus - vacant
     taken: Counter[PoolVm] = Counter()
     for part in vacant.elements():
         after = _up_to(terms, recorded + surplus - taken, wanted)

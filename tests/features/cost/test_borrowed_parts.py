@@ -9,7 +9,7 @@ import pytest
 from controller.core.model import tags
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.cost.priced import LARGE, SMALL, PricedFleet
-from tests.harness.running_fleet import pools, vm
+from tests.harness.running_fleet import pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -105,3 +105,24 @@ def test_spot_part_goes_back() -> None:
     lose_vm_of(web, "b")
     edit_without_capacity(web, mixed(a=1, b=3), mixed(a=2, b=3))
     assert sum(record.priority == "Regular" for record in web.vms.values()) == 2
+
+
+def test_removed_pool_counts_before_the_move() -> None:
+    """Above the limit, both large VMs of a removed pool get small successors, although another large one is wanted again."""
+
+    def mixed(**replicas: int) -> dict[str, Any]:
+        spec = pools(**replicas)
+        for pool in spec["pools"]:
+            pool["sizes"] = [SMALL if pool["name"] == "b" else LARGE]
+        return spec
+
+    web = PricedFleet(5, update=quick(maxSurge=3), **mixed(a=2, b=1, c=2))
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    for edit in (mixed(b=4, c=1), mixed(b=3, c=2)):
+        web.edit(**edit)
+        web.run(2)
+        web.approve()
+        web.run(6)
+    web.scenario(capacity=())
+    web.converge()
+    assert web.sizes == {LARGE: 2, SMALL: 3}
