@@ -1,6 +1,7 @@
 """Parts of the cost limits that a pool gets while surplus VMs of another one still exist.
 
-An edit can want those VMs again. Parts that no VM has used by then are growth, not lost VMs, and must fit anew.
+A part is the allowance for one VM: ``recorded`` are those before a plan, ``allowed`` those after it.
+An edit can want the surplus VMs again. Parts that no VM has used by then are growth, not lost VMs, and must fit anew.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ def unused(
     """Return the borrowed parts among the ``allowed`` ones for which no creation has succeeded yet."""
     parts, members = by_pool(allowed), _members(context)
     present = Counter(context.pools[vm.name].name for vm in members)
-    if not (present - parts or context.by_phase.outside):
+    has_surplus_vms = present - parts or context.by_phase.outside
+    if not has_surplus_vms:
         return Counter()
     creating = Counter(
         context.pools[vm.name].name
@@ -36,9 +38,11 @@ def unused(
         if classify(vm.instance, context.now) is Phase.CREATING
     )
     before = _read(context)
-    numbers = (by_pool(before) + (parts - by_pool(recorded))) & (parts - (present - creating))
+    gained = by_pool(before) + (parts - by_pool(recorded))
+    unfilled = parts - (present - creating)
     # Another attempt can give a part another size.
-    return _up_to(terms, (before + (allowed - recorded)) & allowed, numbers)
+    kinds = (before + (allowed - recorded)) & allowed
+    return _up_to(terms, kinds, gained & unfilled)
 
 
 def taken_back(
