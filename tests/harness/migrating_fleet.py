@@ -150,6 +150,8 @@ class _Watched(Middleware):
         result = await call_next()
         if change.call is Call.MIGRATE:
             fleet.old_requests.append((str(change.request.action), change.names[0]))
+        else:
+            fleet.record_request(change)
         after = fleet.total_serving
         assert after >= min(before, fleet.least), (
             f"{change.call} {change.names} leaves {after} serving"

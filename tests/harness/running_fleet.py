@@ -143,10 +143,7 @@ class _Checked(Middleware):
         before = running.serving_by_pool() if is_disruptive else Counter()
         result = await call_next()
         after = running.serving_by_pool() if is_disruptive else Counter()
-        for name, kind in kinds.items():
-            record = running.region.world.vms.member(change.ref, name)
-            request = Request(running.minute, kind, name, record and record.zone, after.get(None))
-            running.requests.append(request)
+        running.record_request(change, after.get(None))
         for pool in before - after:
             assert after[pool] >= running.floor(pool), f"{kinds} leaves {after} serving"
         # Counting all records is faster, and usually enough.
@@ -426,6 +423,12 @@ class RunningFleet:
         return {name: one for name, one in named.items() if name in vms and not one.waits}
 
     # What has happened.
+
+    def record_request(self, change: Change, serving: int | None = None) -> None:
+        """Add an accepted change to ``requests``."""
+        for name, kind in dict(kinds_of(change)).items():
+            record = self.region.world.vms.member(change.ref, name)
+            self.requests.append(Request(self.minute, kind, name, record and record.zone, serving))
 
     def sent(self, *kinds: str) -> list[Request]:
         """The requests of these kinds, in order."""
