@@ -19,7 +19,7 @@ from controller.core.placement import spot_mix
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.rollout import versions
 from controller.core.scaling.substitutes import find_doubles
-from controller.core.stateful.names import has_surplus_slot, has_wanted_slot
+from controller.core.stateful.names import has_surplus_slot, has_wanted_slot, slot_of
 from controller.core.warm_pool import record as warm_pool
 from providers.base import Priority
 
@@ -249,12 +249,13 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     )
     parts = _parts(context, fleet, names)
     present = Counter(parts.values())
+    staying = present - Counter(parts[vm.name] for vm in counted if _loses_slot(context, vm))
     warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
     recorded = fleet.recorded - warm
     kept: Counter[PoolVm] = Counter()
     vacant: Counter[PoolVm] = Counter()
     for pool in context.fleet.pools:
-        own, before = _of_pool(present, pool.name), _of_pool(recorded, pool.name)
+        own, before = _of_pool(staying, pool.name), _of_pool(recorded, pool.name)
         # Of too many VMs, those are expected to stay that were allowed last.
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
@@ -328,14 +329,26 @@ def places_of(pool: Pool) -> int:
     return max(pool.count, pool.wanted.left)
 
 
+def _loses_slot(context: PlanningContext, member: Member) -> bool:
+    """Whether an edit removes the slot of a VM. Other VMs do not stay in its place, nor does it in theirs."""
+    slot = slot_of(context.fleet.ref, member.instance) if context.fleet.identity else None
+    is_removed = slot is not None and slot.number > places_of(context.pools[member.name])
+    return is_removed and not _is_held(context, member.name)
+
+
+def _is_held(context: PlanningContext, name: str) -> bool:
+    """Whether a freeze, an approval or a lock keeps a VM from a scale-in."""
+    is_stopped = context.fleet.is_frozen or is_scale_in_unapproved(context)
+    return is_stopped or not context.blockers.may_delete(name)
+
+
 def _undeletable(
     context: PlanningContext, fleet: _Fleet, parts: Mapping[str, PoolVm]
 ) -> Counter[PoolVm]:
     """Return the VMs that keep their part even if an edit removes them, because an approval or the end of a lock or freeze may never come."""
     needed, may_delete = needed_approval(context), context.blockers.may_delete
     is_unapproved = context.fleet.is_frozen or (needed is not None and not needed.given)
-    is_held = context.fleet.is_frozen or is_scale_in_unapproved(context)
-    staying = Counter(part for name, part in parts.items() if is_held or not may_delete(name))
+    staying = Counter(part for name, part in parts.items() if _is_held(context, name))
     found = staying & fleet.recorded
     outside = (vm for vm in context.by_phase.outside if is_unapproved or not may_delete(vm.name))
     # Without its pool, only the record says whether a VM needs a Windows licence.

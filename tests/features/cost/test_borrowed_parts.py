@@ -126,3 +126,14 @@ def test_removed_pool_counts_before_the_move() -> None:
     web.scenario(capacity=())
     web.converge()
     assert web.sizes == {LARGE: 2, SMALL: 3}
+
+
+@pytest.mark.parametrize("edits", [[(1, 3)], [(1, 3), (2, 2)], [(1, 3), (2, 3)], [(2, 2)]], ids=str)
+def test_empty_slot_keeps_its_part(edits: list[tuple[int, int]]) -> None:
+    """The first slot gets its lost VM again while higher slots give their parts to another pool."""
+    web = PricedFleet(4, identity={"keep": ["address"]}, **pools(a=3, b=1))
+    web.missing = 2
+    lose_vm_of(web, "a")
+    edit_without_capacity(web, *(pools(a=a, b=b) for a, b in edits))
+    slots = {record.tags[tags.SLOT] for record in web.vms.values()}
+    assert ("a/1" in slots, len(web.serving)) == (True, 4)
