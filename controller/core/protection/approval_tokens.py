@@ -23,6 +23,7 @@ from controller.core.autoscale.replicas import basis_of
 from controller.core.model.steps import Approval
 from controller.core.model.tags import APPROVED, FIRST_COUNT, number_of, parse_time
 from controller.core.protection.limits import approval_token
+from controller.spec.values import Direction
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -162,6 +163,10 @@ def _first_token(fleet: Fleet, cause: Cause) -> int:
     if cause is Cause.AUTOSCALE:
         rules = ((pool.name, basis_of(pool.autoscale)) for pool in fleet.pools if pool.autoscale)
         wanted.append(sorted(rules))
+    # With the same replicas, a migration deallocates old VMs, and its way back deletes new ones.
+    goes_back = fleet.migration is not None and fleet.migration.direction is Direction.BACK
+    if goes_back and cause in _DELETIONS and not fleet.absent:
+        wanted.append(Direction.BACK)
     text = json.dumps([fleet.ref.id.lower(), cause, wanted, 0])
     return int(hashlib.sha256(text.encode()).hexdigest()[:12], 16)
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
+from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import SELF_ENDING
 from controller.core.model.tags import APPROVED
@@ -34,6 +35,7 @@ from controller.core.protection.requested_removal import (
     size_before,
     unused_successors,
 )
+from controller.spec.values import Direction
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -183,8 +185,18 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
     fleet, in_use = context.fleet, used.in_use(context.now)
     if not in_use:
         return False
-    is_wanted = approval_for(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
-    return is_wanted and bool(context.by_phase.live if fleet.absent else context.surplus())
+    live = context.by_phase.live
+    unfinished = [fleet] if (live if fleet.absent else context.surplus()) else []
+    if fleet.migration and fleet.migration.direction is Direction.PAUSED:
+        forward = share.resumed(fleet)
+        if share.old_vms_in_place(forward, context.observed, len(live)):
+            unfinished.append(forward)
+        if live:
+            unfinished.append(share.resumed(fleet, Direction.BACK))
+    return any(
+        approval_for(spec, Cause.REQUESTED, "", used, context.now).token == in_use
+        for spec in unfinished
+    )
 
 
 def new_tag_value(

@@ -83,7 +83,53 @@ def test_way_back() -> None:
     web.converge()
     web.edit(migration="Back")
     web.run(8)
-    assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
+    assert (len(web.vms), web.stalled) == (12, "ApprovalNeeded")
     web.approve()
     web.converge()
     assert (web.vms, len(web.old_serving)) == ({}, 12)
+    assert len(web.sent("delete")) == 12
+
+
+@pytest.mark.parametrize("directions", [["Back"], ["Paused", "Back"]])
+def test_way_back_has_its_own_approval(directions: list[str]) -> None:
+    """The approval to deallocate 30 old VMs for 15 new ones does not allow the way back to delete those."""
+    web = MigratingFleet(30, replicas=15, update={"maxSurge": 12})
+    web.run(2)
+    web.approve()
+    web.until(lambda: len(web.vms) == 12)
+    for direction in directions:
+        web.edit(migration=direction)
+        web.run(10)
+    assert (len(web.vms), web.stalled) == (12, "ApprovalNeeded")
+    web.approve()
+    web.converge()
+    assert (web.vms, len(web.old_serving)) == ({}, 30)
+
+
+def test_pause_keeps_the_approval() -> None:
+    """An approved migration from 18 VMs to 6 continues after a pause."""
+    web = MigratingFleet(18, replicas=6, update={"maxSurge": 1})
+    web.run(2)
+    web.approve()
+    web.until(lambda: web.vms)
+    web.edit(migration="Paused")
+    web.run(10)
+    web.edit(migration="Forward")
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 6)
+
+
+def test_pause_keeps_the_approval_of_the_way_back() -> None:
+    """The approved deletion of 14 new VMs continues after a pause."""
+    web = MigratingFleet(14, update={"maxSurge": 7})
+    web.converge()
+    web.edit(migration="Back", update={"maxSurge": 1})
+    web.run(2)
+    web.approve()
+    web.until(lambda: len(web.vms) < 14)
+    web.edit(migration="Paused")
+    web.run(10)
+    assert len(web.vms) > 10
+    web.edit(migration="Back")
+    web.converge()
+    assert (web.vms, len(web.old_serving)) == ({}, 14)
