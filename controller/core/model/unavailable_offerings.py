@@ -13,9 +13,10 @@ from datetime import UTC, datetime, timedelta
 from math import ceil
 from typing import TYPE_CHECKING
 
+from controller.core.model import tag_values
 from controller.core.model.availability import CREATION_TIMEOUT, Phase, classify
 from controller.core.model.observed import Memory, UnavailableOffering
-from controller.core.model.tags import PLACE, VALUE_LIMIT
+from controller.core.model.tags import PLACE, UNAVAILABLE_SIZES, VALUE_LIMIT
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import PowerState, Priority, ProvisioningState
 from providers.documents import mapping_in
@@ -477,6 +478,12 @@ def short_size(size: str) -> str:
 def full_size(short: str) -> str:
     """Return Azure's name of a stored size."""
     return short if short.lower().startswith("basic_") else f"Standard_{short}"
+
+
+def read_record(observed: Observed) -> Memory:
+    """Return the failures that the scale set records, all as ``unavailable``."""
+    value = tag_values.read(observed, UNAVAILABLE_SIZES)
+    return Memory(unavailable=decode(value, observed.observed_at))
 
 
 def decode(value: str | None, now: datetime) -> tuple[UnavailableOffering, ...]:

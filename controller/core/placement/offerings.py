@@ -209,13 +209,20 @@ class PoolOfferings:
 
         Other sizes are tried first then. If passes are rare, none falls into the delay.
         """
-        return any(
-            not unavailable_offerings.has_new_vm(
-                self.members, unavailable_offerings.last_failure(refusal)
-            )
-            for refusal in self.tries(choice, zone, priority)
-            if unavailable_offerings.delay(refusal.failures)
-        )
+        return any(map(self._is_unresolved, self.tries(choice, zone, priority)))
+
+    def without_failing(self, remembered: Iterable[UnavailableOffering]) -> PoolOfferings:
+        """Return the offerings as they were during the delays of those failures that no new VM has followed."""
+        failing = tuple(filter(self._is_unresolved, remembered))
+        if not failing:
+            return self
+        memory = replace(self.memory, unavailable=(*self.memory.unavailable, *failing))
+        return replace(self, memory=memory)
+
+    def _is_unresolved(self, refusal: UnavailableOffering) -> bool:
+        had_delay = bool(unavailable_offerings.delay(refusal.failures))
+        failed_at = unavailable_offerings.last_failure(refusal)
+        return had_delay and not unavailable_offerings.has_new_vm(self.members, failed_at)
 
     def is_trial(self, zone: str | None, priority: Priority) -> bool:
         """Whether every available size is half-open, so that only one VM may be created."""

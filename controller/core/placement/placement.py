@@ -121,7 +121,8 @@ def _place_evenly(request: PlacementRequest, units: int, budget: QuotaBudget) ->
     """Place as many VMs as the quotas allow when all available domains get their share."""
     present = _by_priority(request.layout)
     to_add = spot_mix.split_by_priority(request.pool, present, units)
-    request = circuit_breaker.choose_trials(request, to_add, budget)
+    possible = {**to_add, Priority.REGULAR: units} if _may_fall_back(request) else to_add
+    request = circuit_breaker.choose_trials(request, possible, budget)
     wanted = _with_fallback(request, to_add, budget)
     blocked: list[Blocked] = []
     cells = _allowed_cells(request, wanted, units)

@@ -19,6 +19,7 @@ from controller.core.gate.proposal import Kind, Proposal
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
+from controller.core.model.unavailable_offerings import learn_from_failures, read_record
 from controller.core.model.unclaimed import block as block_unclaimed
 from controller.core.placement import (
     nat_ports,
@@ -520,11 +521,31 @@ def _create(
         ),
         domain_room={name: room - taken[name] for name, room in _domain_room(current).items()},
     )
+    request = _around_failures(current, pool, request, fitting, before)
     placed = _place(current, pool, request, fitting, before)
     current.take_room(version, len(placed.choices))
     after = present + Counter(choice.cell.domain for choice in placed.choices)
     blocked = (*placed.blocked, *returning, *no_room)
     return PoolChange(pool, after, after, placed=placed, blocked=blocked)
+
+
+def _around_failures(
+    current: _Round,
+    pool: Pool,
+    request: placement.PlacementRequest,
+    units: int,
+    before: Sequence[PlacementChoice],
+) -> placement.PlacementRequest:
+    """Leave out what keeps failing if all missing VMs fit elsewhere. A replacement may have begun in order to try it again."""
+    context = current.context
+    # With rare passes, one place is no longer half-open when the next has failed.
+    recorded = learn_from_failures(read_record(context.observed), context.observed, context.now)
+    offers = request.offers.without_failing((*context.memory.half_open, *recorded.half_open))
+    if offers is request.offers or context.decisions.replacing:
+        return request
+    elsewhere = replace(request, offers=offers)
+    trial = _place(replace(current, budget=current.budget.copy()), pool, elsewhere, units, before)
+    return elsewhere if len(trial.choices) == units else request
 
 
 def _place(

@@ -9,12 +9,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
-from controller.core.model import tag_values, unavailable_offerings
+from controller.core.model import unavailable_offerings
 from controller.core.model.disruptions import Stage
-from controller.core.model.observed import Memory
 from controller.core.model.reasons import REFUSED, Reason
 from controller.core.model.steps import Create
-from controller.core.model.tags import UNAVAILABLE_SIZES
 from controller.core.model.unavailable_offerings import (
     HUNG,
     covers,
@@ -22,6 +20,7 @@ from controller.core.model.unavailable_offerings import (
     is_for_template,
     last_failure,
     place_of,
+    read_record,
 )
 from controller.spec.values import Action
 
@@ -37,20 +36,15 @@ if TYPE_CHECKING:
 def recorded_refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
     """Return the failed creations that the scale set records, and that still restrict a plan."""
     # The tag still has a refusal in the pass that sees a new VM run in spite of it.
-    current = unavailable_offerings.in_effect(_recorded(observed), observed, observed.observed_at)
+    current = unavailable_offerings.in_effect(read_record(observed), observed, observed.observed_at)
     return (*current.unavailable, *current.half_open)
-
-
-def _recorded(observed: Observed) -> Memory:
-    value = tag_values.read(observed, UNAVAILABLE_SIZES)
-    return Memory(unavailable=unavailable_offerings.decode(value, observed.observed_at))
 
 
 def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | None:
     """Return the size and place that have long had no capacity, unless a plan tries something else or nothing."""
     full = next(filter(_is_long_full, recorded_refusals(observed)), None)
     if full and (plan.creating or plan.creates):
-        only_retries = all(_refusals_of_attempts(observed, plan, _recorded(observed).unavailable))
+        only_retries = all(_refusals_of_attempts(observed, plan, read_record(observed).unavailable))
         return full if only_retries else None
     return full if _is_delayed(plan) else None
 
@@ -121,7 +115,7 @@ def _repeated_hangs(
         return []
     return [
         replace(refusal, zone=None)
-        for refusal in (*refusals, *_recorded(observed).unavailable)
+        for refusal in (*refusals, *read_record(observed).unavailable)
         if refusal.code == HUNG and refusal.failures > 1
     ]
 

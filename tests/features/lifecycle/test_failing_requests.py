@@ -8,8 +8,11 @@ import pytest
 
 from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
+from controller.core.model.steps import Create
 from controller.spec.values import Action
-from providers.simulated.world.scenario import CreationFault, CreationOutcome
+from providers.base import Priority
+from providers.operations import SingleDelete
+from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
@@ -281,11 +284,53 @@ def test_rare_passes_try_the_next_size(outcome: CreationOutcome, minutes: int) -
     web = RunningFleet(sizes=[first, second])
     web.scenario(creations=(CreationFault(outcome, 99, size=first, at=web.region.clock.elapsed),))
     web.edit(replicas=4)
+    attempts = _single_passes(web, 8, minutes)
+    assert [step.size for step in attempts] == [first, first, second]
+    assert f"{first} in zone {attempts[0].zone}" in attempts[-1].why
+
+
+def _single_passes(web: RunningFleet, number: int, minutes: int) -> list[Create]:
+    """Return the creations of passes that are this far apart, each by a new process."""
     attempts = []
-    for _ in range(8):
+    for _ in range(number):
         web.new_process()
         web.one_pass()
         attempts += web.plan.creates
         web.skip(minutes)
-    assert [step.size for step in attempts] == [first, first, second]
-    assert f"creations of {first} keep failing" in attempts[-1].why
+    return attempts
+
+
+@pytest.mark.parametrize("minutes", [15, 60, 180])
+def test_rare_passes_try_another_zone(minutes: int) -> None:
+    """The third attempt is in another zone, although the delay of the full one is over before each pass."""
+    web = RunningFleet()
+    full = web.vms[vm(1)].zone
+    web.scenario(capacity=(CapacityLimit(instances=0, zone=full),))
+    web.by_hand(vm(1), SingleDelete())
+    web.skip(15)
+    attempts = _single_passes(web, 8, minutes)
+    assert [step.zone == full for step in attempts] == [True, True, False]
+    assert len(web.serving) == 3
+
+
+@pytest.mark.parametrize("minutes", [15, 60])
+def test_rare_passes_fall_back_to_regular(minutes: int) -> None:
+    """A pool gets a Regular VM after Spot has failed twice in each zone."""
+    web = RunningFleet(spot={"evictionPolicy": "Delete", "fallbackToRegular": True})
+    web.scenario(capacity=(CapacityLimit(instances=0, priority=Priority.SPOT),))
+    web.edit(replicas=4)
+    _single_passes(web, 9, minutes)
+    assert len(web.serving) == 4
+
+
+def test_fallback_is_tried_again() -> None:
+    """If Regular capacity is short for three minutes too, the fallback follows soon afterwards."""
+    web = RunningFleet(
+        spot={"evictionPolicy": "Delete", "fallbackToRegular": True}, placement={"zones": ["1"]}
+    )
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    web.edit(replicas=6)
+    web.until(lambda: any(step.priority is Priority.REGULAR for step in web.plan.creates))
+    web.run(3)
+    web.scenario(capacity=(CapacityLimit(instances=0, priority=Priority.SPOT),))
+    web.until(lambda: len(web.serving) == 6, 25)
