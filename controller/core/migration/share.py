@@ -60,11 +60,11 @@ def whole(fleet: Fleet) -> Fleet:
     )
 
 
-def resumed(fleet: Fleet, direction: Direction = Direction.FORWARD) -> Fleet:
-    """Return the fleet as it will be when its migration continues in this direction."""
+def resumed(fleet: Fleet) -> Fleet:
+    """Return the fleet as it will be when a migration that is paused or goes back continues."""
     if fleet.migration is None:
         return fleet
-    return replace(fleet, migration=replace(fleet.migration, direction=direction))
+    return replace(fleet, migration=replace(fleet.migration, direction=Direction.FORWARD))
 
 
 def with_share(fleet: Fleet, migration: Migration, observed: Observed, new: NewVms) -> Fleet:

@@ -1,8 +1,8 @@
 """The tokens of approvals. Each is valid once.
 
-A token is computed from the scale set, the cause, the numbers of VMs to be left and a counter of approvals, so that
-labels or a reordered spec do not change it. The scale set's tag ``evenkeel-approved`` has the counter and records each
-used approval before the first VM is deleted. The deletion may then continue for a day, in as many passes as needed.
+A token is computed from the scale set, the cause, the numbers of VMs to be left, the direction of a migration and a counter
+of approvals, so that labels or a reordered spec do not change it. The scale set's tag ``evenkeel-approved`` has the counter and
+records each used approval before the first VM is deleted. The deletion may then continue for a day, in as many passes as needed.
 
 The counter of a new scale set starts at a number that depends on its creation time. So a token that was used for a deleted
 scale set is not valid for the next one with the same name. After a loss of the tags it starts anew in the same way.
@@ -123,7 +123,12 @@ def format_used(used: UsedApprovals) -> str:
 
 def deletion_token(fleet: Fleet, count: int = 0, cause: Cause = Cause.REQUESTED) -> str:
     """Return the token that approves a large deletion while the scale set's counter is at ``count``."""
-    number = _first_token(fleet, cause) + count % _NUMBERS * _STEP
+    return token_in_direction(fleet, count, cause, _direction(fleet))
+
+
+def token_in_direction(fleet: Fleet, count: int, cause: Cause, direction: Direction | None) -> str:
+    """Return the ``deletion_token`` of a spec whose migration has this direction, or that has none."""
+    number = _first_token(fleet, cause, direction) + count % _NUMBERS * _STEP
     return f"{number % _TOKENS:012x}"
 
 
@@ -132,6 +137,17 @@ def deletion_tokens(
 ) -> frozenset[str]:
     """Return the tokens of all deletions that could be approved now."""
     return frozenset(deletion_token(fleet, count, cause) for cause in causes)
+
+
+def is_still_awaited(
+    fleet: Fleet, token: str, count: int, causes: tuple[Cause, ...] = _DELETIONS
+) -> bool:
+    """Whether the token of a recorded wait is for the present numbers. Another direction of a migration ends no wait."""
+    return bool(token) and any(
+        token == token_in_direction(fleet, count, cause, direction)
+        for direction in (None, *Direction)
+        for cause in causes
+    )
 
 
 def takeover_token(fleet: Fleet, record: str) -> str:
@@ -150,12 +166,17 @@ def is_token_of(fleet: Fleet, token: str) -> bool:
         return False
     number = int(token, 16)
     return token == approval_token(fleet) or any(
-        (number - _first_token(fleet, cause)) * _STEP_INVERSE % _TOKENS < _NUMBERS
+        (number - _first_token(fleet, cause, _direction(fleet))) * _STEP_INVERSE % _TOKENS
+        < _NUMBERS
         for cause in Cause
     )
 
 
-def _first_token(fleet: Fleet, cause: Cause) -> int:
+def _direction(fleet: Fleet) -> Direction | None:
+    return fleet.migration.direction if fleet.migration else None
+
+
+def _first_token(fleet: Fleet, cause: Cause, direction: Direction | None) -> int:
     wanted: list[object] = [
         fleet.absent,
         sorted((pool.name, most_replicas(pool)) for pool in fleet.pools),
@@ -164,9 +185,8 @@ def _first_token(fleet: Fleet, cause: Cause) -> int:
         rules = ((pool.name, basis_of(pool.autoscale)) for pool in fleet.pools if pool.autoscale)
         wanted.append(sorted(rules))
     # With the same replicas, a migration deallocates old VMs, and its way back deletes new ones.
-    goes_back = fleet.migration is not None and fleet.migration.direction is Direction.BACK
-    if goes_back and cause in _DELETIONS and not fleet.absent:
-        wanted.append(Direction.BACK)
+    if direction and cause in _DELETIONS and not fleet.absent:
+        wanted.append(direction)
     text = json.dumps([fleet.ref.id.lower(), cause, wanted, 0])
     return int(hashlib.sha256(text.encode()).hexdigest()[:12], 16)
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
-from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import SELF_ENDING
 from controller.core.model.tags import APPROVED
@@ -23,6 +22,7 @@ from controller.core.protection.approval_tokens import (
     approved_tag,
     format_used,
     parse,
+    token_in_direction,
 )
 from controller.core.protection.limits import (
     APPROVAL_COUNT,
@@ -185,18 +185,15 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
     fleet, in_use = context.fleet, used.in_use(context.now)
     if not in_use:
         return False
-    live = context.by_phase.live
-    unfinished = [fleet] if (live if fleet.absent else context.surplus()) else []
-    if fleet.migration and fleet.migration.direction is Direction.PAUSED:
-        forward = share.resumed(fleet)
-        if share.old_vms_in_place(forward, context.observed, len(live)):
-            unfinished.append(forward)
-        if live:
-            unfinished.append(share.resumed(fleet, Direction.BACK))
-    return any(
-        approval_for(spec, Cause.REQUESTED, "", used, context.now).token == in_use
-        for spec in unfinished
+    is_paused = fleet.migration is not None and fleet.migration.direction is Direction.PAUSED
+    before_pause = (
+        token_in_direction(fleet, used.count - 1, Cause.REQUESTED, direction)
+        for direction in (Direction.FORWARD, Direction.BACK)
     )
+    if is_paused and not fleet.absent and in_use in before_pause:
+        return True
+    is_wanted = approval_for(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
+    return is_wanted and bool(context.by_phase.live if fleet.absent else context.surplus())
 
 
 def new_tag_value(

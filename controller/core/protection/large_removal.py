@@ -119,7 +119,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     tags = {**_tags(observed), **approval_tokens.approved_tag(observed)}
     used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
     is_old = (
-        record.waiting in approval_tokens.deletion_tokens(fleet, used.count)
+        approval_tokens.is_still_awaited(fleet, record.waiting, used.count)
         and record.waiting_since is not None
         and now - record.waiting_since > PERIOD
     )
@@ -151,7 +151,7 @@ def must_wait(
         return False
     record = parse(_tags(observed).get(SCALED_IN))
     # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
-    if record.waiting in approval_tokens.deletion_tokens(fleet, used.count, _OF_NUMBERS):
+    if approval_tokens.is_still_awaited(fleet, record.waiting, used.count, _OF_NUMBERS):
         return True
     members, recorded = _count(fleet, observed, now), record.before_now(now)
     before = max(members, recorded) + evicted
@@ -168,8 +168,8 @@ def must_wait(
 def waits_with_removed_pool(fleet: Fleet, observed: Observed, used: UsedApprovals) -> bool:
     """Whether a scale-in was large together with a removed pool when it was first planned."""
     record, cause = parse(_tags(observed).get(SCALED_IN)), approval_tokens.Cause.POOL_REMOVED
-    return record.with_scale_in and record.waiting == approval_tokens.deletion_token(
-        fleet, used.count, cause
+    return record.with_scale_in and approval_tokens.is_still_awaited(
+        fleet, record.waiting, used.count, (cause,)
     )
 
 

@@ -133,3 +133,43 @@ def test_pause_keeps_the_approval_of_the_way_back() -> None:
     web.edit(migration="Back")
     web.converge()
     assert (web.vms, len(web.old_serving)) == ({}, 14)
+
+
+@pytest.mark.parametrize(
+    "edit", [{"migration": "Paused"}, {"migration": None, "migrateFrom": None}], ids=str
+)
+def test_wait_outlasts_the_direction(edit: dict[str, str | None]) -> None:
+    """A lower count that waits for an approval with the way back still waits without that."""
+    web = MigratingFleet(12, update={"maxSurge": 6})
+    web.converge()
+    web.edit(replicas=2, migration="Back")
+    web.run(2)
+    web.edit(**edit)
+    web.run(10)
+    assert (len(web.vms), web.stalled) == (12, "ApprovalNeeded")
+
+
+def test_scale_in_during_a_pause() -> None:
+    """The approval to delete 12 new VMs during a pause does not switch 28 old ones off afterwards."""
+    web = MigratingFleet(28, update={"maxSurge": 14})
+    web.until(lambda: len(web.vms) == 14)
+    web.edit(migration="Paused", replicas=2)
+    web.run(5)
+    web.approve()
+    web.until(lambda: len(web.vms) == 2)
+    web.edit(migration="Forward")
+    web.run(15)
+    assert (len(web.old_on), web.stalled) == (28, "ApprovalNeeded")
+
+
+def test_migration_during_a_scale_in() -> None:
+    """The approval to delete 12 VMs does not cover a migration that is added meanwhile."""
+    web = MigratingFleet(30, replicas=14, migrateFrom=None)
+    web.converge()
+    web.edit(replicas=2)
+    web.run(1)
+    web.approve()
+    web.one_pass()
+    web.edit(migrateFrom=web.source)
+    web.run(20)
+    assert (len(web.old_on), web.stalled) == (30, "ApprovalNeeded")
