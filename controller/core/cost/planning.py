@@ -241,27 +241,10 @@ def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
 def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member]) -> Allowance:
     terms, counted = fleet.terms, list(members)
     names = [one.name for one in counted]
-    # The VM of a surplus slot fills no other.
-    in_place = Counter(
-        fleet.counted[one.name].pool
-        for one in counted
-        if not has_surplus_slot(context.fleet, one.instance)
-    )
     parts = _parts(context, fleet, names)
-    present = Counter(parts.values())
-    staying = present - Counter(parts[vm.name] for vm in counted if _loses_slot(context, vm))
     warm = Counter(fleet.actual[name] for name in fleet.warm.difference(names))
     recorded = fleet.recorded - warm
-    kept: Counter[PoolVm] = Counter()
-    vacant: Counter[PoolVm] = Counter()
-    for pool in context.fleet.pools:
-        own, before = _of_pool(staying, pool.name), _of_pool(recorded, pool.name)
-        # Of too many VMs, those are expected to stay that were allowed last.
-        chosen = _first(terms, own & before, places_of(pool))
-        chosen += _first(terms, own - before, pool.count - chosen.total())
-        kept += chosen
-        empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
-        vacant += _first(terms, before - own, min(empty, before.total() - chosen.total()))
+    kept, vacant = _within_pools(context, fleet, counted, recorded)
     kept |= _undeletable(context, fleet, parts)
     # A VM of a lost zone is kept, and so is its part, also if its pool wants no substitute for it.
     # The same holds for a VM that is replaced or restarted while only lower demand has shrunk its pool: demand may return.
@@ -286,12 +269,45 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     released = _first(terms, recorded - kept - vacant, room)
     vms = (fleet.actual[name].vm for name in names)
     used = Counter(one.size for one in vms if one.priority is Priority.REGULAR)
-    cheaper = Counter(fleet.counted[name] for name in names) - present
+    cheaper = Counter(fleet.counted[name] for name in names) - Counter(parts.values())
     paid = Counter(terms.facts.paid) - used
     found = Allowance(terms, kept + warm, vacant, released, paid, cheaper)
     for one in _leaving_slots(context, names):
         found = found.holding(fleet.actual[one.name])
     return found
+
+
+def _within_pools(
+    context: PlanningContext, fleet: _Fleet, counted: Sequence[Member], recorded: Counter[PoolVm]
+) -> tuple[Counter[PoolVm], Counter[PoolVm]]:
+    """Return the parts of the VMs that stay in their pools, and those of the VMs that the pools have lost."""
+    # The VM of a surplus slot fills no other.
+    in_place = Counter(
+        fleet.counted[one.name].pool
+        for one in counted
+        if not has_surplus_slot(context.fleet, one.instance)
+    )
+    terms, parts = fleet.terms, _parts(context, fleet, [vm.name for vm in counted])
+    present = Counter(parts.values())
+    without_slot = [vm.name for vm in counted if _loses_slot(context, vm)]
+    leaving = Counter(parts[name] for name in without_slot)
+    held = Counter(parts[name] for name in without_slot if _is_held(context, name))
+    kept: Counter[PoolVm] = Counter()
+    vacant: Counter[PoolVm] = Counter()
+    for pool in context.fleet.pools:
+        own, before = _of_pool(present - leaving, pool.name), _of_pool(recorded, pool.name)
+        # Of too many VMs, those are expected to stay that were allowed last.
+        chosen = _first(terms, own & before, places_of(pool))
+        chosen += _first(terms, own - before, pool.count - chosen.total())
+        stuck = _first(terms, _of_pool(held, pool.name), before.total() - chosen.total())
+        free = before.total() - chosen.total() - stuck.total()
+        empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
+        lost = _first(terms, before - own - stuck, min(empty, free))
+        # The VM of a removed slot serves until the empty ones have theirs.
+        awaited = min(places_of(pool) - chosen.total() - stuck.total(), free - lost.total())
+        kept += chosen + stuck + _first(terms, _of_pool(leaving - held, pool.name), awaited)
+        vacant += lost
+    return kept, vacant
 
 
 def _count_unrecorded(
@@ -332,8 +348,7 @@ def places_of(pool: Pool) -> int:
 def _loses_slot(context: PlanningContext, member: Member) -> bool:
     """Whether an edit removes the slot of a VM. Other VMs do not stay in its place, nor does it in theirs."""
     slot = slot_of(context.fleet.ref, member.instance) if context.fleet.identity else None
-    is_removed = slot is not None and slot.number > places_of(context.pools[member.name])
-    return is_removed and not _is_held(context, member.name)
+    return slot is not None and slot.number > places_of(context.pools[member.name])
 
 
 def _is_held(context: PlanningContext, name: str) -> bool:

@@ -137,3 +137,21 @@ def test_empty_slot_keeps_its_part(edits: list[tuple[int, int]]) -> None:
     edit_without_capacity(web, *(pools(a=a, b=b) for a, b in edits))
     slots = {record.tags[tags.SLOT] for record in web.vms.values()}
     assert ("a/1" in slots, len(web.serving)) == (True, 4)
+
+
+@pytest.mark.parametrize(("limit", "other"), [(4, 2), (3, 1)])
+def test_slot_that_is_wanted_again(limit: int, other: int) -> None:
+    """A slot whose removal is undone does not take the part of an empty one."""
+    web = PricedFleet(limit, identity={"keep": ["address"]}, **pools(a=3, b=1))
+    lose_vm_of(web, "a")
+    edit_without_capacity(web, pools(a=2, b=other), pools(a=3, b=other))
+    assert (web.serving_by_pool()["a"], len(web.vms)) == (3, 4)
+
+
+def test_held_slot_keeps_its_part() -> None:
+    """No lower slot can go in place of a held one, so the other pool does not grow."""
+    web = PricedFleet(4, identity={"keep": ["address"]}, **pools(a=3, b=1))
+    web.hold(next(name for name, record in web.vms.items() if record.tags[tags.SLOT] == "a/3"))
+    web.edit(**pools(a=2, b=2))
+    web.run(20)
+    assert len(web.vms) == 4

@@ -92,12 +92,25 @@ def test_resized_surplus_slot_frees_no_part() -> None:
     """A fleet at its limit gets no further VM when a person resizes the locked VM of a surplus slot."""
     web = _WithSurplus(3, identity={"keep": ["address"]})
     web.lock(vm(3))
-    web.edit(replicas=2, limits={"maxHourlyCost": 2})
+    web.edit(limits=None)
     web.one_pass()
     web.lose(vm(1))
+    web.edit(replicas=2, limits={"maxHourlyCost": 2})
+    web.one_pass()
     resize(web, vm(3), OTHER)
     web.run(10)
     assert len(web.vms) == 2
+
+
+def test_slot_returns_beside_a_locked_one() -> None:
+    """A lost VM is replaced above the limit, while the locked VM of a surplus slot keeps its own part."""
+    web = _WithSurplus(3, identity={"keep": ["address"]})
+    web.lock(vm(3))
+    web.edit(replicas=2, limits={"maxHourlyCost": 2})
+    web.one_pass()
+    web.lose(vm(1))
+    web.run(10)
+    assert len(web.vms) == 3
 
 
 def test_partly_recovered_zone() -> None:
