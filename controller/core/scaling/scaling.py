@@ -16,7 +16,7 @@ from controller.core.gate import kept_promises, rules
 from controller.core.gate.gate import Gate, ScaleInTrial
 from controller.core.gate.ledger import ledger_for_removed_pools, ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.model.availability import Answer
+from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
 from controller.core.model.unavailable_offerings import learn_from_failures, read_record
@@ -538,10 +538,18 @@ def _around_failures(
 ) -> placement.PlacementRequest:
     """Leave out what keeps failing if all missing VMs fit elsewhere. A replacement may have begun in order to try it again."""
     context = current.context
+    # The record outlasts a shortage, and a scale-in may have deleted the VMs that followed it.
+    has_just_failed = any(
+        classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
+        for vm in context.members_of(pool, context.by_phase.failed)
+        if vm not in context.decisions.undeleted_failures
+    )
+    if not has_just_failed or context.decisions.replacing:
+        return request
     # With rare passes, one place is no longer half-open when the next has failed.
     recorded = learn_from_failures(read_record(context.observed), context.observed, context.now)
     offers = request.offers.without_failing((*context.memory.half_open, *recorded.half_open))
-    if offers is request.offers or context.decisions.replacing:
+    if offers is request.offers:
         return request
     elsewhere = replace(request, offers=offers)
     trial = _place(replace(current, budget=current.budget.copy()), pool, elsewhere, units, before)
