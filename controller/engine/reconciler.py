@@ -26,6 +26,7 @@ from controller.core.protection import limits
 from controller.core.status import status
 from controller.core.status.problems import with_problems
 from controller.engine.execute.outcome import ExecutionContext
+from controller.engine.execute.scale_set_writes import is_overtaken
 from controller.engine.execute.steps import execute
 from controller.engine.hooks.waiting import releasing
 from controller.engine.observe import confirmations, kept_quota, protected_members, stateful
@@ -135,10 +136,23 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
         report = await apply_plan(
             fleet, report, provider, clock, wrap_provider=wrap_provider, services=services
         )
+        if is_blocked_by_old_facts(report):
+            empty = replace(empty, memory=report.memory)
+            report = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
+            report = await apply_plan(
+                fleet, report, provider, clock, wrap_provider=wrap_provider, services=services
+            )
         if others and report.observed and report.plan:
             others.add_plan(fleet, report.observed, report.plan)
     report = await attempt(read_warnings(context, fleet, report), report, clock)
     return with_prices(report, fleet, services.prices)
+
+
+def is_blocked_by_old_facts(report: PassReport) -> bool:
+    """Whether a pass has done nothing, and would call for a person because of an observation that it knows to be outdated."""
+    has_other_error = any(one.error and not is_overtaken(one) for one in report.outcomes)
+    has_result = report.changed or has_other_error or report.error_messages or report.new_deletions
+    return report.blocked and not has_result and any(map(is_overtaken, report.outcomes))
 
 
 async def _observe_and_plan(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:

@@ -40,7 +40,7 @@ from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
 from controller.engine.pass_history import record_pass
 from controller.engine.pass_notes import with_fallbacks
 from controller.engine.pass_report import PassReport
-from controller.engine.reconciler import apply_plan, run_pass
+from controller.engine.reconciler import apply_plan, is_blocked_by_old_facts, run_pass
 from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
@@ -226,6 +226,10 @@ async def _run_pass(
         with deps.fleet_lease.working_on(entry.key):
             async with asyncio.timeout(PASS_SECONDS):
                 report = await _plan_and_act(deps, gate, state, fleet, known=known, started=started)
+                if is_blocked_by_old_facts(report):
+                    report = await _plan_and_act(
+                        deps, gate, state, fleet, known=report.memory, started=started
+                    )
     except TimeoutError:
         victims = [name for one in started if one.plan for name in one.plan.victims]
         memory = started[-1].memory if started else known

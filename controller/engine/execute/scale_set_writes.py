@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.observed import Observed
     from controller.core.model.steps import Step
-    from controller.engine.execute.outcome import ExecutionContext, Progress
+    from controller.engine.execute.outcome import ExecutionContext, Outcome, Progress
     from providers.base import ScaleSet
 
 READY_SECONDS = 120.0
@@ -41,6 +41,12 @@ _COUNT_NOT_RECORDED = "it waits until the scale set has recorded the new number 
 _NOT_READY = "the scale set is not ready yet; the next pass continues"
 _ENDS_THE_PASS = (Conflict, OutcomeUnknown, *PASS_ENDING_ERRORS)
 _CHANGED_MEANWHILE = "the scale set was changed by another process; the next pass observes it again"
+
+
+def is_overtaken(outcome: Outcome) -> bool:
+    """Whether the scale set was not updated because another process has changed it since the observation."""
+    is_refused = isinstance(outcome.error, Conflict) and outcome.error.code == PRECONDITION_FAILED
+    return outcome.verb in _UPDATES and (is_refused or outcome.sentence == _CHANGED_MEANWHILE)
 
 
 async def ensure_set(work: ExecutionContext, progress: Progress) -> Progress:

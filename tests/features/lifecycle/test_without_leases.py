@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field, replace
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -11,7 +12,9 @@ import pytest
 
 from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.core.status.alerts import find_alerts
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Controller
 from providers.base import PowerOperation, ProvisioningState
@@ -19,6 +22,7 @@ from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Middleware
 from providers.simulated.world.scenario import BadTemplate
 from tests.engine.altered_provider import TurnTakingProvider
+from tests.features.lifecycle.test_adopted_vms import adopted, image
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 
 if TYPE_CHECKING:
@@ -429,3 +433,36 @@ def test_extension_can_be_requested_twice() -> None:
     web.edit(replicas=2)
     run(web, (first,), 0, minutes=5)
     assert (web.kinds(vm(2)), len(web.serving)) == (["create", "install", "install"], 2)
+
+
+@dataclass(eq=False)
+class _Overtaken(Middleware):
+    """Lets another process make a pass before the first change."""
+
+    other: Callable[[], Awaitable[PassReport]] | None
+
+    async def on_change(self, _change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        other, self.other = self.other, None
+        if other:
+            await other()
+        return await call_next()
+
+
+def test_overtaken_pass_asks_for_no_approval() -> None:
+    """The count falls while the other process deletes the adopted VM, without which no approval is needed."""
+    web = adopted((image("0.9.0"), {}, {}))
+    web.edit(adopt=["anna"], adoptionPolicy="Replace")
+    web.until(lambda: "step 2 of 2; the new VMs must serve" in web.said)
+    web.skip(4)
+    clock = web.region.clock
+    other = partial(
+        run_pass, web.fleet, web.provider, clock, memory=web.memory, services=web.services
+    )
+    web.edit(replicas=2)
+    assert web.preview().awaits_approval
+    web.provider = _Overtaken(web.provider, other)
+    report = web.one_pass()
+    assert "anna" not in web.vms
+    alerts, _ = find_alerts(report.status.conditions, report.plan, None)
+    assert (report.verdict, web.stalled, alerts) == (Verdict.CHANGES, None, ())
+    web.converge()
