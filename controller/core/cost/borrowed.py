@@ -37,7 +37,7 @@ def unused(
         for vm in members
         if classify(vm.instance, context.now) is Phase.CREATING
     )
-    before = _read(context)
+    before = read(context)
     gained = by_pool(before) + (parts - by_pool(recorded))
     unfilled = parts - (present - creating)
     # Another attempt can give a part another size.
@@ -49,7 +49,7 @@ def taken_back(
     context: PlanningContext, terms: Terms, recorded: Counter[PoolVm], actual: Mapping[str, PoolVm]
 ) -> Counter[PoolVm]:
     """Return the unused borrowed parts that pay for VMs which are wanted again. ``actual`` has the kind of each VM."""
-    if not (borrowed := _read(context)):
+    if not (borrowed := read(context)):
         return Counter()
     present = Counter(actual[vm.name] for vm in _members(context))
     parts, in_pools = by_pool(recorded), by_pool(present)
@@ -76,7 +76,8 @@ def _up_to(terms: Terms, vms: Counter[PoolVm], numbers: Counter[str]) -> Counter
     return +found
 
 
-def _read(context: PlanningContext) -> Counter[PoolVm]:
+def read(context: PlanningContext) -> Counter[PoolVm]:
+    """Return the parts that the scale set records as borrowed and unused."""
     return parse_borrowed(tag_values.read(context.observed, tags.COST))
 
 

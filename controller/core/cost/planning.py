@@ -222,6 +222,7 @@ def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:
     dearer = {
         one.name: following[old]
         for one in active
+        if not _loses_slot(context, one)
         if (old := now.actual[one.name]) in following and following[old] != old
         if terms.costs_more(Counter([old]), Counter([following[old]]))
     }
@@ -299,7 +300,10 @@ def _within_pools(
         # Of too many VMs, those are expected to stay that were allowed last.
         chosen = _first(terms, own & before, places_of(pool))
         chosen += _first(terms, own - before, pool.count - chosen.total())
-        stuck = _first(terms, _of_pool(held, pool.name), before.total() - chosen.total())
+        stuck = _of_pool(held, pool.name)
+        # A VM that is held after it gave up its part gets a new one, unless the old one can still be taken back.
+        if stuck and borrowed.read(context):
+            stuck = _first(terms, stuck, before.total() - chosen.total())
         free = before.total() - chosen.total() - stuck.total()
         empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         lost = _first(terms, before - own - stuck, min(empty, free))

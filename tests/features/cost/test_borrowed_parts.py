@@ -155,3 +155,15 @@ def test_held_slot_keeps_its_part() -> None:
     web.edit(**pools(a=2, b=2))
     web.run(20)
     assert len(web.vms) == 4
+
+
+def test_slot_is_locked_after_lending_its_part() -> None:
+    """A slot that is locked and then wanted again takes its part back."""
+    web = PricedFleet(4, identity={"keep": ["address"]}, **pools(a=3, b=1))
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    web.edit(**pools(a=2, b=2))
+    web.run(4)
+    web.lock(next(name for name, record in web.vms.items() if record.tags[tags.SLOT] == "a/3"))
+    web.run(4)
+    edit_without_capacity(web, pools(a=3, b=2))
+    assert len(web.vms) == 4

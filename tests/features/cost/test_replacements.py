@@ -13,7 +13,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.prices import PricedVm
 from providers.base import Priority
 from providers.simulated.world.scenario import CapacityLimit, HealthFault, ZoneOutage
-from tests.features.cost.priced import OTHER, PRICES, SMALL, PricedFleet
+from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
@@ -201,3 +201,26 @@ def test_revert_ends_beside_refused_successors() -> None:
     web.until(lambda: web.sent("delete"))
     web.edit(OLD, spot=None)
     web.until(lambda: web.images == {OLD: 3})
+
+
+def test_lock_during_the_drain_of_a_slot() -> None:
+    """A surplus slot that is locked late takes no part from the slots that a rollout empties."""
+    web = _WithSurplus(
+        3, identity={"keep": ["address"]}, update=DELETE_FIRST, drain={"timeoutMinutes": 5}
+    )
+    web.edit(replicas=2, limits={"maxHourlyCost": 2})
+    web.run(2)
+    web.lock(vm(3))
+    web.run(10)
+    web.edit("2.0.0")
+    web.run(70)
+    assert web.serving == {vm(3), vm(4), vm(5)}
+
+
+def test_surplus_slot_gets_no_larger_successor() -> None:
+    """A rollout to a larger size fits, because the locked VM of a surplus slot stays small."""
+    web = _WithSurplus(5, identity={"keep": ["address"]}, update=DELETE_FIRST)
+    web.lock(vm(3))
+    web.edit(replicas=2, sizes=[LARGE])
+    web.run(30)
+    assert web.sizes == {LARGE: 2, SMALL: 1}
