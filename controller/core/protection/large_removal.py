@@ -36,6 +36,7 @@ from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
 from controller.core.protection.locks import read_only_lock
 from controller.core.protection.managed_locks import unwanted_locks
+from controller.spec.values import Direction
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -191,9 +192,18 @@ def new_tag_value(
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
         new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
+    elif _is_wait_paused(fleet, observed, found):
+        new = found
     else:
         new = ScaleInRecord(found.before, found.since)
     return format_record(new) if new != found else ""
+
+
+def _is_wait_paused(fleet: Fleet, observed: Observed, record: ScaleInRecord) -> bool:
+    """Whether the recorded wait is that of a migration which is only paused."""
+    used = approval_tokens.parse(approval_tokens.approved_tag(observed).get(APPROVED))
+    is_paused = fleet.migration is not None and fleet.migration.direction is Direction.PAUSED
+    return is_paused and approval_tokens.is_still_awaited(fleet, record.waiting, used.count)
 
 
 def _with_waiting(found: ScaleInRecord, approval: Approval, now: datetime) -> ScaleInRecord:

@@ -173,3 +173,18 @@ def test_migration_during_a_scale_in() -> None:
     web.edit(migrateFrom=web.source)
     web.run(20)
     assert (len(web.old_on), web.stalled) == (30, "ApprovalNeeded")
+
+
+def test_wait_outlasts_a_pause() -> None:
+    """The way back still waits after a pause, although a lost VM has made its deletion small."""
+    web = MigratingFleet(11, update={"maxSurge": 6})
+    web.converge()
+    web.edit(migration="Back")
+    web.run(2)
+    web.region.delete_one(web.fleet.ref, min(web.vms))
+    web.run(5)
+    web.edit(migration="Paused")
+    web.run(3)
+    web.edit(migration="Back")
+    web.run(15)
+    assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
