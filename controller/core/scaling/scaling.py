@@ -544,7 +544,8 @@ def _around_failures(
         for vm in context.members_of(pool, context.by_phase.failed)
         if vm not in context.decisions.undeleted_failures
     )
-    if not has_just_failed or context.decisions.replacing:
+    # A process that keeps running has made a pass during the delay.
+    if not (has_just_failed and context.memory.is_first_pass) or context.decisions.replacing:
         return request
     # With rare passes, one place is no longer half-open when the next has failed.
     recorded = learn_from_failures(read_record(context.observed), context.observed, context.now)

@@ -8,7 +8,7 @@ import pytest
 
 from providers.base import Priority
 from providers.operations import SingleDelete
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.harness.running_fleet import RunningFleet, vm
 
 pytestmark = pytest.mark.slow
@@ -26,15 +26,18 @@ def _peak_during(web: RunningFleet, shortage: CapacityLimit, replicas: int) -> N
     web.run(180)
 
 
-def test_next_peak_gets_spot() -> None:
+@pytest.mark.parametrize("failures", [[], [CreationOutcome.ALLOCATION_FAILED]])
+def test_next_peak_gets_spot(failures: list[CreationOutcome]) -> None:
     """The Regular VMs of the fallback are gone, which does not mean that Spot still fails."""
     web = RunningFleet(
         spot={"evictionPolicy": "Delete", "fallbackToRegular": True}, placement={"zones": ["1"]}
     )
     _peak_during(web, CapacityLimit(instances=0, priority=Priority.SPOT), 5)
-    web.edit(replicas=9)
+    now = web.region.clock.elapsed
+    web.scenario(creations=tuple(CreationFault(outcome, 1, at=now) for outcome in failures))
+    web.edit(replicas=4)
     web.run(30)
-    assert [one.priority for one in web.vms.values()] == [Priority.SPOT] * 9
+    assert [one.priority for one in web.vms.values()] == [Priority.SPOT] * 4
 
 
 def _after_full_zone(**spec: Any) -> RunningFleet:
@@ -46,6 +49,7 @@ def _after_full_zone(**spec: Any) -> RunningFleet:
 def test_next_peak_uses_all_zones() -> None:
     """A zone that was full gets its share."""
     web = _after_full_zone(scaleIn={"age": "Newest"})
+    web.new_process()
     web.edit(replicas=9)
     web.run(30)
     assert web.zones == {"1": 3, "2": 3, "3": 3}
