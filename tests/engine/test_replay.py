@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -92,3 +93,12 @@ def test_replay_uses_the_observation_time() -> None:
     reports = replay(fleets, {"a": seen, "b": seen})
     assert [report.fleet for report in reports] == ["b", "a"]
     assert {report.ended_at for report in reports} == {NOW}
+
+
+def test_replay_adds_up_fleets_of_one_name() -> None:
+    """Two fleets that only their labels tell apart lose 16 VMs together, which needs an approval."""
+    seen = observed(members_in({"1": 3, "2": 3, "3": 3}))
+    first = replace(web(1), label="a/web")
+    second = replace(first, label="b/web", ref=replace(first.ref, resource_group="b"))
+    reports = replay([first, second], {"a/web": seen, "b/web": seen})
+    assert [report.awaits_approval for report in reports] == [True, True]

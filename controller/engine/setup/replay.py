@@ -67,7 +67,7 @@ def _removals(
     return tuple(
         (one.ref, removal_of(one, seen, _ONE_SOURCE, seen.observed_at))
         for one in fleets
-        if (seen := observations.get(one.name)) is not None
+        if (seen := observations.get(one.title)) is not None
     )
 
 
