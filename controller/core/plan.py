@@ -50,7 +50,7 @@ from controller.core.migration import planning as migration
 from controller.core.model.interventions import with_interventions
 from controller.core.placement import subnet_choice
 from controller.core.protection import admission, managed_locks, takeover
-from controller.core.protection.approvals import needed_approval, surplus_has_failed
+from controller.core.protection.approvals import needed_approval, surplus_is_leaving
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, rollout_notes, sources, versions
 from controller.core.scaling import (
@@ -148,7 +148,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
         retried_refusal=find_retried_refusal(context, finished) if mode is Mode.NORMAL else None,
-        surplus_has_failed=surplus_has_failed(context, finished, context_without),
+        surplus_is_leaving=surplus_is_leaving(context, finished, context_without),
         # Other plans ask for no approval, which must not end the wait for one.
         scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",
         hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),

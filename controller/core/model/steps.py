@@ -363,7 +363,7 @@ class Plan:
         excused_until: Until when unconfirmed VMs do not fail, because a metric or hook confirmed too few.
         lasting_wait: What all work waits for, if that will not end by itself.
         retried_refusal: The long series of failed creations that a new process only continues.
-        surplus_has_failed: Whether the missing approval is no longer needed once the failed creations are deleted.
+        surplus_is_leaving: Whether the missing approval is no longer needed once failed creations are deleted and quarantines begin.
         rollout: New value of the scale set's tag ``evenkeel-rollout``; None if it stays as it is.
         rolling: VMs that rollouts replace, now or later.
         rollouts: How far the rollout of each pool is; empty if the spec wants no rollouts.
@@ -426,7 +426,7 @@ class Plan:
     companions: CompanionPlan = field(default_factory=CompanionPlan)
     lasting_wait: Blocked | None = None
     retried_refusal: UnavailableOffering | None = None
-    surplus_has_failed: bool = False
+    surplus_is_leaving: bool = False
 
     @property
     def creates(self) -> tuple[Create, ...]:

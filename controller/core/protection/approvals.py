@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
+from controller.core.disruption.disruption_records import key_of
+from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import SELF_ENDING
@@ -85,12 +87,12 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
     return needed is not None and needed.holds_scale_in and not needed.given
 
 
-def surplus_has_failed(
+def surplus_is_leaving(
     context: PlanningContext,
     plan: Plan,
     context_without: Callable[[Collection[str]], PlanningContext],
 ) -> bool:
-    """Whether an approval is asked for only because of failed creations, which are deleted without one.
+    """Whether an approval is asked for only because of VMs that leave without one: failed creations, and those for a quarantine.
 
     ``context_without`` returns the input that the plan would have if some VMs were gone.
     """
@@ -106,12 +108,20 @@ def surplus_has_failed(
         if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
         if vm.name not in kept and context.pools[vm.name].wanted.desired
     }
+    going |= _entering_quarantine(context, plan)
     if not going:
         return False
     after = context_without(going)
     # This plan records the wait. Except for an adoption, that outlasts smaller numbers.
     is_lasting = not adoption.surplus(context) or context.observed.others
     return not (needed_approval(after) or (is_lasting and requested_removal(after)))
+
+
+def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
+    entries = read_entries(context.observed)
+    requested = {vm.name for vm in context.by_phase.active if key_of(vm) in entries}
+    moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
+    return requested & {work.instance for work in moving}
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

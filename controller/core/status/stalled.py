@@ -102,7 +102,7 @@ def stalled_condition(
 
 def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterator[tuple[str, str]]:
     """Yield each reason with its message. A cause comes before what follows from it."""
-    if plan.approval is not None and plan.awaits_approval and not plan.surplus_has_failed:
+    if plan.approval is not None and plan.awaits_approval and not plan.surplus_is_leaving:
         yield APPROVAL_NEEDED, f"waiting for approval: {plan.approval.why}"
     continues = goes_on(plan, now)
     for blocked in () if plan.steps else plan.obstacles:

@@ -18,6 +18,7 @@ from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
 from providers.base import SingleDelete
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
@@ -252,3 +253,29 @@ def test_substitute_in_gap_keeps_spare_zone(how: str, minutes: int) -> None:
     web.run(30)
     assert sorted(web.vms[name].zone for name in web.serving) == ["1", "2", "3"]
     assert (web.last.converged, web.names("delete")) == (True, [vm(4)])
+
+
+def _adopt_during_drain(answer: HookResult) -> RunningFleet:
+    """Adopt a VM into a full pool while another one is being drained for its quarantine."""
+    drain = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"}
+    web = RunningFleet({"leave": answer}, drain=drain)
+    web.missing = 1
+    create_by_hand(web, "db1", "1", {})
+    web.skip(15)
+    request_quarantine(web, vm(1), hours=48)
+    web.edit(adopt=["db1"])
+    return web
+
+
+def test_quarantine_makes_room_for_an_adoption() -> None:
+    """The fleet is never stalled for an approval that the quarantine makes needless."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.sent("create", "delete")) == (None, [])
+
+
+def test_stuck_quarantine_makes_no_room() -> None:
+    """The approval is asked for if the drain does not end."""
+    web = _adopt_during_drain(HookResult.FAILED)
+    web.run(30)
+    assert web.stalled == "ApprovalNeeded"

@@ -6,6 +6,8 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
+from controller.core.disruption.disruption_records import key_of
+from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.conditions import ConditionStatus
@@ -192,10 +194,17 @@ def plan_is_reported(
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
-    needs_person = report.awaits_approval and not (0 < surplus <= failed or becomes_small)
+    leaving = failed + _count_entering_quarantine(plan, report.observed)
+    needs_person = report.awaits_approval and not (0 < surplus <= leaving or becomes_small)
     needs_person = needs_person and not _failures_make_room_for_adopted(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
+
+
+def _count_entering_quarantine(plan: Plan, observed: Observed) -> int:
+    """Count the members whose quarantine was requested, and whose drain needs no person."""
+    requested = {vm.name for vm in observed.owned if key_of(vm) in read_entries(observed)}
+    return sum(work.instance in requested and not work.needs_person for work in plan.disruptions)
 
 
 def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
