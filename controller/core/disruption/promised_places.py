@@ -212,9 +212,9 @@ def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> B
     if not unavailable_offerings.is_scarce(context.memory, context.observed, place):
         return None
     has_surge = not fleet.identity and budget_of(fleet, pool).surge > 0
-    # A successor that is being created may still be refused. Without one, a surplus VM stands in.
+    # A successor that does not serve yet may be refused or fail, and the next finds no room. Without one, a surplus VM stands in.
     has_stand_in = (
-        successor not in context.by_phase.creating if successor else _surplus(context, pool)
+        context.health[successor.name] is Answer.YES if successor else _surplus(context, pool)
     )
     is_healthy = context.health[member.name] is Answer.YES
     if has_stand_in or not (has_surge and is_healthy and is_bound(context, member, reason)):
@@ -506,7 +506,7 @@ def _before_deletion(context: PlanningContext, member: Member) -> Counts:
     if successor is None:
         return Counter({} if _surplus(context, pool) else {place: counts[place]})
     is_elsewhere = _place(context, successor) != place
-    is_certain = successor not in context.by_phase.creating
+    is_certain = context.health[successor.name] is Answer.YES
     return Counter({} if is_certain else {place: counts[place] + is_elsewhere})
 
 

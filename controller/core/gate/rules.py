@@ -373,7 +373,7 @@ RULES = (
     Rule(_has_successor, Kind.DISRUPTION),
     Rule(_successor_fits, WORK),
     Rule(_successor_in_place, WORK),
-    Rule(_own_successor, Kind.DISRUPTION),
+    Rule(_own_successor, WORK),
     Rule(_last_proven, WORK),
     # Whose turn it is. These come last, because they end by themselves and would hide a reason that does not.
     Rule(_one_voter, Kind.DISRUPTION),

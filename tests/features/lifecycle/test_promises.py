@@ -1081,3 +1081,43 @@ def test_starting_successor_delays_no_other_pool() -> None:
     web.edit(**pools(a=3, b=1))
     web.run(1)
     assert web.names("delete") == [vm(5)]
+
+
+def _draining_first(*faults: BadTemplate) -> tuple[Web, str]:
+    """Return a fleet with two sizes whose rollout may drain a VM before its successor serves, and that VM."""
+    update = quick(maxSurge=2, maxUnavailable=1)
+    web = Web(update=update, sizes=TWO_SIZES, drain={"timeoutMinutes": 8})
+    for fault in faults:
+        web.region.add(fault)
+    web.edit(NEW)
+    web.one_pass()
+    (name,) = web.passes[-1].disruption_records
+    return web, name
+
+
+def test_refusal_stops_a_recorded_drain() -> None:
+    """A VM keeps its traffic when its zone refuses the first size for its successor."""
+    web, name = _draining_first()
+    web.fill(web.vms[name].zone)
+    web.run(30)
+    assert web.kinds(name) == []
+
+
+def test_broken_successor_keeps_no_place() -> None:
+    """A VM is not deleted together with its broken successor after their zone has refused the next one."""
+    web, name = _draining_first(BadTemplate(image=NEW))
+    web.until(lambda: web.sent("install"))
+    web.fill(web.vms[name].zone)
+    web.run(60)
+    assert name in web.serving
+
+
+def test_place_outlasts_a_broken_successor() -> None:
+    """If a VM is deleted while its successor starts, and that fails, the next one still belongs into its zone."""
+    web, name = _draining_first(BadTemplate(image=NEW))
+    zone = web.vms[name].zone
+    web.edit(drain={"timeoutMinutes": 1})
+    web.until(lambda: name not in web.vms)
+    web.fill(zone, minutes=60)
+    web.run(180)
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
