@@ -40,7 +40,7 @@ def hung_vms(context: PlanningContext) -> frozenset[str]:
         return frozenset()
     due = (found.member for found in repair.find_unhealthy(context) if found.effect is Effect.NONE)
     down = (member for member in due if context.health[member.name] is Answer.NO)
-    return frozenset(member.name for member in down if not _may_be_due_to_hook(context, member))
+    return frozenset(member.name for member in down if not may_be_due_to_hook(context, member))
 
 
 def drain_start(context: PlanningContext, member: Member) -> datetime:
@@ -66,7 +66,8 @@ def failed_before_drain(context: PlanningContext, member: Member) -> bool:
     return context.health[member.name] is Answer.NO and context.since(member) <= started - _BEFORE
 
 
-def _may_be_due_to_hook(context: PlanningContext, member: Member) -> bool:
+def may_be_due_to_hook(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM may fail its probe only because a drain hook has closed it."""
     if not _is_closed_by_hooks(context, member) or failed_before_drain(context, member):
         return False
     return number_of(member) not in read_pace(context.observed).served_closed

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
+from controller.core.disruption.hung import may_be_due_to_hook
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
@@ -44,7 +45,8 @@ _VOLUNTARY = frozenset(
 def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
     """Whether the successor of a VM must keep the promises. A VM that does not work, or whose domain fails, is as good as missing."""
     is_given_up = member.instance.zone in context.fleet.lost_zones
-    if reason not in _VOLUNTARY or is_given_up or kept_promises.is_broken(context, member):
+    is_broken = kept_promises.is_broken(context, member) and not may_be_due_to_hook(context, member)
+    if reason not in _VOLUNTARY or is_given_up or is_broken:
         return False
     pool, domain = _place(context, member)
     if member.name in context.lost or domain in outage.failing_domains(context):
