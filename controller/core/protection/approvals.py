@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import has_open_edit
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption.disruption_records import key_of
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
+from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import SELF_ENDING
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
@@ -118,10 +119,19 @@ def surplus_is_leaving(
 
 
 def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
+    """Return the VMs whose drain for a quarantine goes on. One that takes long may have requests that keep failing."""
     entries = read_entries(context.observed)
-    requested = {vm.name for vm in context.by_phase.active if key_of(vm) in entries}
-    moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
-    return requested & {work.instance for work in moving}
+    in_time = {
+        name
+        for name, record in context.disruption_records.items()
+        if record.key in entries
+        if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
+    }
+    return in_time & {
+        work.instance
+        for work in plan.disruptions
+        if work.waits is None or (work.stage is Stage.DRAINING and not work.needs_person)
+    }
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

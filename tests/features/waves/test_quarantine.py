@@ -18,6 +18,7 @@ from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
 from providers.base import SingleDelete
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
@@ -278,4 +279,14 @@ def test_stuck_quarantine_makes_no_room() -> None:
     """The approval is asked for if the drain does not end."""
     web = _adopt_during_drain(HookResult.FAILED)
     web.run(30)
+    assert web.stalled == "ApprovalNeeded"
+
+
+@pytest.mark.parametrize("call", [Call.TRAFFIC, Call.PUT_GROUP])
+@pytest.mark.parametrize("error", [CallFailure.FORBIDDEN, CallFailure.SERVER_ERROR])
+def test_failing_drain_hides_no_approval(call: Call, error: CallFailure) -> None:
+    """Single passes ask for the approval if a request of the drain keeps failing."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.scenario(failures=(CallFault(call, error, times=9999),))
+    web.stalls_of_single_passes(12)
     assert web.stalled == "ApprovalNeeded"

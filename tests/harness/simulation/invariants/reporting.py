@@ -202,9 +202,10 @@ def plan_is_reported(
 
 
 def _count_entering_quarantine(plan: Plan, observed: Observed) -> int:
-    """Count the members whose quarantine was requested, and whose drain needs no person."""
+    """Count the members whose quarantine was requested, and whose drain is moving."""
     requested = {vm.name for vm in observed.owned if key_of(vm) in read_entries(observed)}
-    return sum(work.instance in requested and not work.needs_person for work in plan.disruptions)
+    moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
+    return sum(work.instance in requested and work.action == "Drain" for work in moving)
 
 
 def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
