@@ -1123,7 +1123,7 @@ def test_place_outlasts_a_broken_successor() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
-def test_vm_closed_by_its_hook_keeps_its_zone() -> None:
+def test_closed_vm_keeps_its_zone() -> None:
     """A VM whose drain hook makes its probe fail gets its successor in its own zone, when that has room again."""
     drain = {"timeoutMinutes": 20, "hooks": ["leave"], "onFailure": "Continue"}
     hooks = {"leave": HookResult.FAILED}

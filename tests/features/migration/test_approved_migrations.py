@@ -119,7 +119,7 @@ def test_pause_keeps_the_approval() -> None:
     assert (web.old_on, len(web.serving)) == (set(), 6)
 
 
-def test_pause_keeps_the_approval_of_the_way_back() -> None:
+def test_way_back_stays_approved_after_pause() -> None:
     """The approved deletion of 14 new VMs continues after a pause."""
     web = MigratingFleet(14, update={"maxSurge": 7})
     web.converge()
