@@ -120,39 +120,43 @@ async def run_pass(  # noqa: PLR0913 -- optional parameters are keywords
     """
     provider = earlier.wrap(provider, clock.now) if earlier else provider
     context = PassContext(provider, clock, services, others, earlier)
-    empty = PassReport(
-        fleet=fleet.title,
-        number=number,
-        ended_at=clock.now,
-        next_pass_seconds=AFTER_FAILURE_SECONDS,
-        dry_run=True,
-        observe_only=limits.is_observe_only(fleet),
-        memory=memory or Memory(),
-    )
-    report = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
-    if context.earlier and context.earlier.must_read_again(report.plan):
-        report = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
-    if not dry_run:
-        report = await apply_plan(
-            fleet, report, provider, clock, wrap_provider=wrap_provider, services=services
+
+    async def plan_and_act(known: Memory) -> PassReport:
+        empty = PassReport(
+            fleet=fleet.title,
+            number=number,
+            ended_at=clock.now,
+            next_pass_seconds=AFTER_FAILURE_SECONDS,
+            dry_run=True,
+            observe_only=limits.is_observe_only(fleet),
+            memory=known,
         )
-        if is_blocked_by_old_facts(report):
-            empty = replace(empty, memory=report.memory)
-            report = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
-            report = await apply_plan(
-                fleet, report, provider, clock, wrap_provider=wrap_provider, services=services
-            )
-        if others and report.observed and report.plan:
-            others.add_plan(fleet, report.observed, report.plan)
+        planned = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
+        if earlier and earlier.must_read_again(planned.plan):
+            planned = await attempt(_observe_and_plan(context, fleet, empty), empty, clock)
+        if dry_run:
+            return planned
+        return await apply_plan(
+            fleet, planned, provider, clock, wrap_provider=wrap_provider, services=services
+        )
+
+    report = await repeat_if_overtaken(plan_and_act, memory or Memory())
+    if others and report.observed and report.plan and not dry_run:
+        others.add_plan(fleet, report.observed, report.plan)
     report = await attempt(read_warnings(context, fleet, report), report, clock)
     return with_prices(report, fleet, services.prices)
 
 
-def is_blocked_by_old_facts(report: PassReport) -> bool:
-    """Whether a pass has done nothing, and would call for a person because of an observation that it knows to be outdated."""
+async def repeat_if_overtaken(
+    plan_and_act: Callable[[Memory], Awaitable[PassReport]], memory: Memory
+) -> PassReport:
+    """Plan and act, and once more if that has done nothing but call for a person on an observation that is known to be outdated."""
+    report = await plan_and_act(memory)
     has_other_error = any(one.error and not is_overtaken(one) for one in report.outcomes)
     has_result = report.changed or has_other_error or report.error_messages or report.new_deletions
-    return report.blocked and not has_result and any(map(is_overtaken, report.outcomes))
+    if report.blocked and not has_result and any(map(is_overtaken, report.outcomes)):
+        return await plan_and_act(report.memory)
+    return report
 
 
 async def _observe_and_plan(context: PassContext, fleet: Fleet, report: PassReport) -> PassReport:

@@ -9,6 +9,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from controller.core.acceptance.accepted_specs import superseded
@@ -40,7 +41,7 @@ from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
 from controller.engine.pass_history import record_pass
 from controller.engine.pass_notes import with_fallbacks
 from controller.engine.pass_report import PassReport
-from controller.engine.reconciler import apply_plan, is_blocked_by_old_facts, run_pass
+from controller.engine.reconciler import apply_plan, repeat_if_overtaken, run_pass
 from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
@@ -225,11 +226,8 @@ async def _run_pass(
     try:
         with deps.fleet_lease.working_on(entry.key):
             async with asyncio.timeout(PASS_SECONDS):
-                report = await _plan_and_act(deps, gate, state, fleet, known=known, started=started)
-                if is_blocked_by_old_facts(report):
-                    report = await _plan_and_act(
-                        deps, gate, state, fleet, known=report.memory, started=started
-                    )
+                plan_and_act = partial(_plan_and_act, deps, gate, state, fleet, started=started)
+                report = await repeat_if_overtaken(plan_and_act, known)
     except TimeoutError:
         victims = [name for one in started if one.plan for name in one.plan.victims]
         memory = started[-1].memory if started else known
@@ -250,8 +248,8 @@ async def _plan_and_act(
     provider: Provider,
     state: FleetState,
     fleet: Fleet,
-    *,
     known: Memory,
+    *,
     started: list[PassReport],
 ) -> PassReport:
     """Plan and execute. The planned report is added to ``started`` before anything is sent."""

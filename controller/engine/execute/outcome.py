@@ -61,7 +61,7 @@ class Outcome:
     """The outcome of one action. ``instance`` is None for actions on the scale set.
 
     If ``accepted`` is False, ``error`` is the platform's refusal or a missing answer. Without an
-    error the action was not sent, and ``sentence`` says why.
+    error the action was not sent, and ``sentence`` says why. ``has_old_etag``: the resource has changed since it was read.
     """
 
     verb: Verb
@@ -69,6 +69,7 @@ class Outcome:
     accepted: bool
     sentence: str
     error: ProviderError | None = None
+    has_old_etag: bool = False
 
     @property
     def is_reported(self) -> bool:
@@ -152,7 +153,10 @@ def accepted(verb: Verb, instance: str | None, sentence: str) -> Outcome:
 
 def refused(verb: Verb, instance: str | None, error: ProviderError) -> Outcome:
     """The platform refused the action or did not answer."""
-    return Outcome(verb, instance, accepted=False, sentence=str(error), error=error)
+    is_old = isinstance(error, Conflict) and error.code == PRECONDITION_FAILED
+    return Outcome(
+        verb, instance, accepted=False, sentence=str(error), error=error, has_old_etag=is_old
+    )
 
 
 def not_sent(verb: Verb, instance: str | None, why: str) -> Outcome:

@@ -20,7 +20,7 @@ from controller.core.scaling import deletion_check
 from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb, accepted, not_sent, refused
 from controller.engine.observe.fleet import observe_members, observe_scale_set
 from providers.base import ProvisioningState, ScaleSetRequest
-from providers.errors import PRECONDITION_FAILED, Conflict, OutcomeUnknown, ProviderError, Rejected
+from providers.errors import Conflict, OutcomeUnknown, ProviderError, Rejected
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -45,8 +45,7 @@ _CHANGED_MEANWHILE = "the scale set was changed by another process; the next pas
 
 def is_overtaken(outcome: Outcome) -> bool:
     """Whether the scale set was not updated because another process has changed it since the observation."""
-    is_refused = isinstance(outcome.error, Conflict) and outcome.error.code == PRECONDITION_FAILED
-    return outcome.verb in _UPDATES and (is_refused or outcome.sentence == _CHANGED_MEANWHILE)
+    return outcome.verb in _UPDATES and outcome.has_old_etag
 
 
 async def ensure_set(work: ExecutionContext, progress: Progress) -> Progress:
@@ -241,9 +240,10 @@ async def write_settled(work: ExecutionContext, progress: Progress) -> Progress:
         scale_set = await _write_tags(work, progress.scale_set, wanted)
     # The pass continues, because the next one can still make this update.
     except ProviderError as error:
-        if isinstance(error, Conflict) and error.code == PRECONDITION_FAILED:
-            return progress.with_outcomes(not_sent(Verb.SETTLE, None, _CHANGED_MEANWHILE))
-        return progress.with_outcomes(refused(Verb.SETTLE, None, error))
+        outcome = refused(Verb.SETTLE, None, error)
+        if outcome.has_old_etag:
+            outcome = replace(outcome, sentence=_CHANGED_MEANWHILE, error=None)
+        return progress.with_outcomes(outcome)
     sentence = "updated the scale set tags"
     return replace(
         progress.with_outcomes(accepted(Verb.SETTLE, None, sentence)), scale_set=scale_set
