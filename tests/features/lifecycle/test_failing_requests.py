@@ -289,6 +289,17 @@ def test_rare_passes_try_the_next_size(outcome: CreationOutcome, minutes: int) -
     assert f"{first} in zone {attempts[0].zone}" in attempts[-1].why
 
 
+def test_successor_gets_the_next_size() -> None:
+    """With rare passes, the plan of a replacement says why it passes over a size whose delay has ended."""
+    first, second = "Standard_D2s_v5", "Standard_D2as_v5"
+    web = RunningFleet(sizes=[first, second])
+    web.scenario(capacity=(CapacityLimit(instances=0, size=first),))
+    web.ask(vm(1))
+    last = _single_passes(web, 10, 15)[-1]
+    assert last.size == second
+    assert f"creations of {first} keep failing" in last.why
+
+
 def _single_passes(web: RunningFleet, number: int, minutes: int) -> list[Create]:
     """Return the creations of passes that are this far apart, each by a new process."""
     attempts = []

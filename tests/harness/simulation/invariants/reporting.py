@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import FreezeReason
-from controller.core.disruption.disruption_records import key_of
+from controller.core.disruption.disruption_records import key_of, records_by_name
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify, is_surely_off
@@ -202,8 +203,14 @@ def plan_is_reported(
 
 
 def _count_entering_quarantine(plan: Plan, observed: Observed) -> int:
-    """Count the members whose quarantine was requested, and whose drain is moving."""
+    """Count the members whose quarantine was requested, and whose drain is moving and began less than ten minutes ago."""
     requested = {vm.name for vm in observed.owned if key_of(vm) in read_entries(observed)}
+    long_ago = observed.observed_at - timedelta(minutes=10)
+    requested -= {
+        name
+        for name, record in records_by_name(observed).items()
+        if record.first_drained_at and record.first_drained_at <= long_ago
+    }
     moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
     return sum(work.instance in requested and work.action == "Drain" for work in moving)
 
