@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.hung import may_be_due_to_hook
+from controller.core.disruption.work import is_kept_drained
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
@@ -244,9 +245,10 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    # A VM in doubt may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
+    # A VM in doubt or drained may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
     is_in_doubt = context.health[member.name] is not Answer.YES
-    if _surplus(context, pool) or (is_in_doubt and budget_of(context.fleet, pool).missing):
+    may_be_missing = is_in_doubt and budget_of(context.fleet, pool).missing
+    if _surplus(context, pool) or may_be_missing or is_kept_drained(context, member):
         return None
     others = context.members_of(
         pool, (vm for vm in context.by_phase.active if vm.name in successors)

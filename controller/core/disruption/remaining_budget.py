@@ -13,6 +13,7 @@ from controller.core.disruption.work import (
     Work,
     has_substitutes,
     is_committed,
+    is_kept_drained,
     is_overdue,
     is_under_way,
     needs_substitute,
@@ -206,7 +207,8 @@ class RemainingBudget:
         return (is_resumed or self._is_under_way(work)) and one.reason not in REPAIRS
 
     def _is_down(self, one: Candidate) -> bool:
-        return self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS
+        is_broken = self._context.health[one.member.name] is Answer.NO or one.reason in REPAIRS
+        return is_broken or is_kept_drained(self._context, one.member)
 
     def _places(self, one: Candidate, work: Work | None) -> Counter[str | None]:
         was_down = self._is_down(one) and not self._may_have_served(one, work)

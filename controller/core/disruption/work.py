@@ -65,6 +65,12 @@ def is_only_recorded(context: PlanningContext, member: Member, record: Disruptio
     return is_unsent and member.name not in _without_traffic(context)
 
 
+def is_kept_drained(context: PlanningContext, member: Member) -> bool:
+    """Whether a person has drained a VM before the work on it. It does not serve again however long that work waits."""
+    record = context.disruption_records.get(member.name)
+    return bool(record and record.stays_drained and not is_only_recorded(context, member, record))
+
+
 @once_per_context
 def _without_traffic(context: PlanningContext) -> frozenset[str]:
     return without_traffic(context.observed)

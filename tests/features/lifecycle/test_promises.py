@@ -1134,3 +1134,32 @@ def test_closed_vm_keeps_its_zone() -> None:
     web.fill(web.vms[vm(4)].zone, minutes=40)
     web.run(150)
     assert web.zones == EVEN
+
+
+def _waiting_for_drained_voter() -> Web:
+    """Return three voters, of which a person has drained the first. The majority keeps the second beside its successor."""
+    web = Web(quorum={}, drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(8)
+    web.ask(vm(2))
+    web.until(lambda: web.stalled == "Quorum")
+    return web
+
+
+def test_drained_voter_is_replaced_first() -> None:
+    """The replacement of a drained voter does not wait for another one that waits for its vote."""
+    web = _waiting_for_drained_voter()
+    web.missing = 0
+    web.ask(vm(1))
+    web.converge()
+    assert list(dict.fromkeys(web.names("delete"))) == [vm(1), vm(2)]
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_drained_voter_can_be_restarted() -> None:
+    """A drained voter is restarted on request while another one has the budget, and stays drained."""
+    web = _waiting_for_drained_voter()
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(20)
+    assert web.kinds(vm(1)) == ["drain", "restart"]
