@@ -1163,3 +1163,17 @@ def test_drained_voter_can_be_restarted() -> None:
     web.ask(vm(1), action=Action.RESTART)
     web.run(20)
     assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def test_scale_in_beside_a_drained_voter() -> None:
+    """If a zone is left with a drained voter that is to be replaced, the scale-in first creates another one there."""
+    web = Web(replicas=5, quorum={}, drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(8)
+    web.missing = 0
+    web.ask(vm(1))
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    assert web.vms.keys().isdisjoint({vm(1), vm(4)})
