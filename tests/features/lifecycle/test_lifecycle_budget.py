@@ -318,6 +318,31 @@ def test_suspension_marks_no_healthy_vm(process: str) -> None:
     assert web.images == {NEW: 3}
 
 
+def _suspend_creations_after_one(web: RunningFleet) -> None:
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit(
+        suspend=[{"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}]
+    )
+    web.run(40)
+
+
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 2}])
+def test_suspended_creations_keep_a_successor(drain: dict[str, int] | None) -> None:
+    """A replacement whose successor is being created is completed, and no other begins."""
+    web = RunningFleet(update=quick(), drain=drain)
+    _suspend_creations_after_one(web)
+    assert web.serving == web.vms.keys() == {vm(2), vm(3), vm(4)}
+
+
+def test_suspended_creations_risk_no_vm() -> None:
+    """Despite maxUnavailable, no VM goes for a successor that never serves while no other can be created."""
+    web = RunningFleet(update=quick(maxSurge=1, maxUnavailable=1), drain={"timeoutMinutes": 1})
+    web.region.add(BadTemplate(image=NEW))
+    _suspend_creations_after_one(web)
+    assert web.serving == {vm(1), vm(2), vm(3)}
+
+
 def test_regular_vm_gets_regular_successor() -> None:
     """Story 26: a Regular VM of the base is replaced by a Regular one, whose tag has its name."""
     web = RunningFleet(replicas=6, spot={**SPOT, "baseRegular": 2})
