@@ -26,7 +26,7 @@ from controller.core.disruption.budget import budget_of, restarts_with_substitut
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.hung import hung_vms
 from controller.core.disruption.spot_notices import find_noticed
-from controller.core.disruption.work import helper_obstacle, is_committed, successors
+from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.disruptions import OPTIONAL
@@ -195,7 +195,6 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
     if one.has_begun(record) and record and record.acted_at and one.action is not Action.UPDATE:
         return one
     one = one.hindered(_forbidden(context, one), Effect.FORBIDS)
-    one = _unless_suspended(context, one)
     one = one.hindered(_incomplete(context, one), Effect.FORBIDS, needs_person=True)
     obstacle = slots.replacement_obstacle(context, one) or successor.obstacle_to_marking(
         context, one
@@ -275,32 +274,16 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
         if protected:
             return protected
     is_left_alone = not is_asked and one.reason is not Reason.STOPPED
-    return disruption_blockers.switched_off(context, member) if is_left_alone else None
-
-
-def _unless_suspended(context: PlanningContext, one: Candidate) -> Candidate:
-    """Stop work that needs a creation or a deletion while these are suspended."""
-    if one.action is not Action.REPLACE and one.reason not in PLANNED_RESTARTS:
-        return one
-    if no_creation := suspension.block(context.fleet, Process.CREATE, context.now):
-        one = one.hindered(no_creation, _without_creations(context, one))
-    return one.hindered(
-        suspension.block(context.fleet, Process.DELETE, context.now), Effect.FORBIDS
-    )
-
-
-def _without_creations(context: PlanningContext, one: Candidate) -> Effect:
-    """A replacement that has its successor is completed once that serves. If it fails, no other could follow."""
-    new, record = (
-        successors(context).get(one.member.name),
-        present_records(context).get(one.member.name),
-    )
-    if not (new and record and one.action is Action.REPLACE and one.has_begun(record)):
-        return Effect.FORBIDS
-    if context.serving[new] is Answer.YES:
-        return Effect.DELAYS
-    can_wait = context.availability[new].is_starting and not is_committed(record)
-    return Effect.HALTS if can_wait else Effect.FORBIDS
+    if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
+        return off
+    if one.action is Action.REPLACE or one.reason in PLANNED_RESTARTS:
+        suspended = (
+            suspension.block(context.fleet, process, context.now)
+            for process in (Process.CREATE, Process.DELETE)
+        )
+        if found := next(filter(None, suspended), None):
+            return found
+    return None
 
 
 def _refused(context: PlanningContext, one: Candidate) -> Blocked | None:

@@ -11,9 +11,10 @@ import pytest
 from controller.core.model.hooks import HookResult
 from controller.core.model.tags import LEAVING, REPLACES
 from controller.engine.reconciler import apply_plan
-from providers.base import PowerOperation
+from providers.base import Health, PowerOperation
 from providers.simulated.world.scenario import BadTemplate, ForeignInstance
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
+from tests.harness.tangled_fleet import set_health
 from tests.harness.thorough import THOROUGH
 
 pytestmark = pytest.mark.slow
@@ -318,29 +319,17 @@ def test_suspension_marks_no_healthy_vm(process: str) -> None:
     assert web.images == {NEW: 3}
 
 
-def _suspend_creations_after_one(web: RunningFleet) -> None:
+def test_suspended_creations_cost_no_vm() -> None:
+    """While no VM can be created, one that serves stays beside its successor if another one is down."""
+    web = RunningFleet(update=quick())
     web.edit(NEW)
     web.until(lambda: web.sent("create"))
     web.edit(
         suspend=[{"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}]
     )
-    web.run(40)
-
-
-@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 2}])
-def test_suspended_creations_keep_a_successor(drain: dict[str, int] | None) -> None:
-    """A replacement whose successor is being created is completed, and no other begins."""
-    web = RunningFleet(update=quick(), drain=drain)
-    _suspend_creations_after_one(web)
-    assert web.serving == web.vms.keys() == {vm(2), vm(3), vm(4)}
-
-
-def test_suspended_creations_risk_no_vm() -> None:
-    """Despite maxUnavailable, no VM goes for a successor that never serves while no other can be created."""
-    web = RunningFleet(update=quick(maxSurge=1, maxUnavailable=1), drain={"timeoutMinutes": 1})
-    web.region.add(BadTemplate(image=NEW))
-    _suspend_creations_after_one(web)
-    assert web.serving == {vm(1), vm(2), vm(3)}
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(30)
+    assert web.serving == {vm(1), vm(3), vm(4)}
 
 
 def test_regular_vm_gets_regular_successor() -> None:
