@@ -69,9 +69,9 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     pool, origin = _place(context, member)
     if member.name in _successors(context):
         return _weakened_by_successors(context).get(member.name)
-    if context.health[member.name] is not Answer.YES:
+    if context.health[member.name] is not Answer.YES or is_kept_drained(context, member):
         found = _weakened_by_helper(context, member)
-        # No scale-in will come first: the floor keeps the VMs that work while this one may not.
+        # No scale-in will come first: the floor keeps the VMs that serve while this one may not.
         if found or _surplus(context, context.pools[member.name]):
             return found or _lacks_move(context, member)
     if _has_protected_helper(context, member) and not _weakened_by_helper(context, member):

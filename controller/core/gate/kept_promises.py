@@ -23,7 +23,6 @@ from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
 from controller.core.rollout.failures import grace_period
 from controller.core.scaling.substitutes import find_doubles
-from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -47,7 +46,7 @@ class KeptPromises:
     """The VMs that are left, while a scale-in chooses which ones it deletes.
 
     ``places`` has the pool and domain of the VMs that may stay; ``present`` counts them, and ``working`` those that are known to
-    work. Helpers and VMs that a person wants gone will not stay, and count only among all that are ``left``.
+    work. Helpers and VMs in ``scaleIn.remove`` will not stay, and count only among all that are ``left``.
     """
 
     context: PlanningContext
@@ -134,7 +133,7 @@ def for_scale_in_of(
     places = {
         member.name: (_pool_name(context, member), context.topology.domain_of(member))
         for member in active
-        if not _is_dismissed(context, member) and member.name not in helpers
+        if not context.fleet.scale_in.names(member.name) and member.name not in helpers
         if not is_broken(context, member) or (member.name > newest and _is_young(context, member))
     }
     return KeptPromises(
@@ -147,14 +146,6 @@ def for_scale_in_of(
     )
 
 
-def _is_dismissed(context: PlanningContext, member: Member) -> bool:
-    """Whether a person has named a VM in ``scaleIn.remove``, or has drained it and asked for its replacement."""
-    record = context.disruption_records.get(member.name)
-    request = record.as_requested if record and record.stays_drained else None
-    is_replaced = request is not None and request.is_command and request.action is Action.REPLACE
-    return is_replaced or context.fleet.scale_in.names(member.name)
-
-
 def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
     """Return the surplus VMs that were created for one which stays. The scale-in deletes them whatever their domains."""
     leaving, found = being_replaced(context), set[str]()
@@ -165,7 +156,11 @@ def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
         staying = {
             vm.name
             for vm in (members if doubles else ())
-            if not (vm.name in leaving or _is_dismissed(context, vm) or is_broken(context, vm))
+            if not (
+                vm.name in leaving
+                or context.fleet.scale_in.names(vm.name)
+                or is_broken(context, vm)
+            )
         }
         found.update([name for name, stays in doubles.items() if stays in staying][:surplus])
     return found

@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 _BY_CHOICE = frozenset(
     {Reason.ASKED, Reason.DRIFTED, Reason.EXPIRED, Reason.MISPLACED, Reason.SPOT_RETURN}
 )
-_DRAINED_TO_GO = re.compile(r"[Aai]@.*!")
-"""The record of a VM that a person has drained, and that is to be replaced or scaled in."""
 
 
 def check(proposal: Proposal) -> Iterator[str]:
@@ -47,20 +45,13 @@ def check(proposal: Proposal) -> Iterator[str]:
         yield from _replacements(fleet, vms, plan, _marked(observed))
         # A cost limit goes before the promises, and a VM that is being replaced keeps none.
         if not (observed.costs or disruption.allowed_surplus(fleet, observed).total()):
-            yield from _scale_in(fleet, vms, plan, _dismissed(fleet, observed))
+            yield from _scale_in(fleet, vms, plan)
 
 
 def _marked(observed: Observed) -> set[str]:
     """Return the VMs whose replacement has begun."""
     records = disruption.read_records(observed).items()
     return {name for name, text in records if text[0].islower() and text[1:2] != "/"}
-
-
-def _dismissed(fleet: Fleet, observed: Observed) -> set[str]:
-    """Return the VMs that a person wants gone, so that they keep no promise."""
-    records = disruption.read_records(observed).items()
-    drained = {name for name, text in records if _DRAINED_TO_GO.match(text)}
-    return drained | {vm.name for vm in observed.owned if fleet.scale_in.names(vm.name)}
 
 
 def _replacements(
@@ -107,9 +98,7 @@ def _is_worse(fleet: Fleet, pool: Pool, before: Sequence[Member], after: Sequenc
     return False
 
 
-def _scale_in(
-    fleet: Fleet, vms: Sequence[Member], plan: Plan, dismissed: Collection[str]
-) -> Iterator[str]:
+def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
     """If enough VMs would survive the loss of a domain before a scale-in, enough do afterwards."""
     deleted = _victims(plan, {Reason.SCALE_IN})
     # Of VMs that share a place, the scale-in takes the later one, wherever it is.
@@ -119,7 +108,7 @@ def _scale_in(
     if not deleted or max(places.values(), default=0) > 1:
         return
     for group in (None, *fleet.pools):
-        present = [vm for vm in _of_pool(vms, group) if vm.name not in dismissed]
+        present = [vm for vm in _of_pool(vms, group) if not fleet.scale_in.names(vm.name)]
         before, needed = _spread(fleet, present), _needed(fleet, group)
         left = _survivors(_spread(fleet, (vm for vm in present if vm.name not in deleted)))
         count = (group or fleet).count
@@ -144,9 +133,9 @@ def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     if not needed or not (has_shrunk or len(_of_pool(vms, group)) > wanted):
         return False
     # The VMs of other pools in a domain may be those that leave.
-    leaving = _marked(observed) | _dismissed(fleet, observed)
-    kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and vm.name not in leaving)
-    present = _spread(fleet, kept)
+    kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and not fleet.scale_in.names(vm.name))
+    marked = _marked(observed)
+    present = _spread(fleet, (vm for vm in kept if vm.name not in marked))
     new = Counter(
         step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name
     )

@@ -1177,3 +1177,18 @@ def test_scale_in_beside_a_drained_voter() -> None:
     web.converge()
     assert web.zones == {"1": 1, "2": 1, "3": 1}
     assert web.vms.keys().isdisjoint({vm(1), vm(4)})
+
+
+def test_drained_voter_awaits_its_move() -> None:
+    """In a scale-in, a drained voter that is to be replaced stays while its zone is full and has no other."""
+    web = Web(replicas=5, quorum={}, drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.ask(vm(3), action=Action.DRAIN)
+    web.run(8)
+    web.fill(web.vms[vm(3)].zone, minutes=30)
+    web.ask(vm(3))
+    web.edit(replicas=3)
+    web.run(28)
+    assert (web.stalled, web.kinds(vm(3))) == ("Promise", ["drain"])
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
