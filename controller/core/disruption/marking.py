@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
@@ -16,6 +16,7 @@ from controller.core.disruption.remaining_budget import RemainingBudget
 from controller.core.disruption.work import (
     Work,
     has_substitutes,
+    is_kept_drained,
     is_overdue,
     is_under_way,
     needs_substitute,
@@ -24,6 +25,7 @@ from controller.core.disruption.work import (
 from controller.core.gate import floor
 from controller.core.gate.ledger import ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
+from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Reason
 from controller.core.model.tags import REPLACES
@@ -177,7 +179,7 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             # A VM that an edit has made surplus is no surge while another pool lacks one. It waits for the work there.
             if lacking and not is_extra and is_shrinking(context, pool):
                 lacking, room[None] = lacking - 1, room[None] + 1
-        elif work.candidate.effect < Effect.HALTS and work.record.acted_at is None:
+        elif _may_get_substitute(context, work):
             others.append(work)
     if others:
         leftovers = _leftovers(context, found) & surplus
@@ -191,6 +193,24 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))
     return found | _taking_over(context, surplus)
+
+
+def _may_get_substitute(context: PlanningContext, work: Work) -> bool:
+    goes_on = work.candidate.effect < Effect.HALTS and work.record.acted_at is None
+    return goes_on and not _awaits_drained_voter(context, work.member)
+
+
+def _awaits_drained_voter(context: PlanningContext, member: Member) -> bool:
+    """Whether the majority would keep a voter even beside its successor, until a drained one is replaced. That one needs the surge."""
+    if not context.fleet.quorum or context.serving[member.name] is not Answer.YES:
+        return False
+    candidates = find_candidates(context).values()
+    replaced = (candidate.member for candidate in candidates if candidate.action is Action.REPLACE)
+    if not any(is_kept_drained(context, vm) for vm in replaced):
+        return False
+    voters = voting_group(context, (*context.by_phase.active, *context.by_phase.outside))
+    with_successor = replace(voters, healthy=voters.healthy + 1, left=voters.left + 1)
+    return with_successor.shortage(member, stays=context.fleet.drain is not None) is not None
 
 
 def _surge(context: PlanningContext, pool: Pool) -> int:

@@ -69,7 +69,9 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     pool, origin = _place(context, member)
     if member.name in _successors(context):
         return _weakened_by_successors(context).get(member.name)
-    if context.health[member.name] is not Answer.YES or is_kept_drained(context, member):
+    # No move restores ``baseRegular``, so a drained VM of that base still waits for the scale-in.
+    may_go_first = is_kept_drained(context, member) and not _is_needed_for_base(context, member)
+    if context.health[member.name] is not Answer.YES or may_go_first:
         found = _weakened_by_helper(context, member)
         # No scale-in will come first: the floor keeps the VMs that serve while this one may not.
         if found or _surplus(context, context.pools[member.name]):
@@ -337,8 +339,7 @@ def _scale_in_first(context: PlanningContext, member: Member) -> Blocked | None:
     if not promise and (victims := context.marked_for_scale_in):
         promise = kept_promises.needing_moves(context, pool, without={member.name, *victims})
     promise = promise or _promises(context).broken_by(counts, without, pool.name)
-    is_regular = member.instance.priority is Priority.REGULAR
-    if not promise and is_regular and _shrinks_to_base(context, pool):
+    if not promise and _is_needed_for_base(context, member):
         promise = "baseRegular"
     return (
         Blocked(Prevented.BUDGET, f"a scale-in comes first, to keep {promise}") if promise else None
@@ -368,6 +369,11 @@ def _named_victims(context: PlanningContext) -> Mapping[str, Sequence[str]]:
         for pool in context.fleet.pools
         if free and is_shrinking(context, pool.name)
     }
+
+
+def _is_needed_for_base(context: PlanningContext, member: Member) -> bool:
+    is_regular = member.instance.priority is Priority.REGULAR
+    return is_regular and _shrinks_to_base(context, context.pools[member.name])
 
 
 def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
