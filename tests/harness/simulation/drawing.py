@@ -290,7 +290,20 @@ def _with_events_of(traits: Traits, options: Options) -> tuple[tuple[float, Even
             for _ in range(sum(rng.random() < chance for chance in chances)):
                 at += rng.randrange(int(options.seconds - at) // 2 + 1)
                 events.append((at, event))
+    events += _after_drains(events, options)
     return tuple(sorted(events, key=lambda timed: timed[0]))
+
+
+def _after_drains(
+    events: Collection[tuple[float, Event]], options: Options
+) -> list[tuple[float, Event]]:
+    """Return a further request for half of the drained VMs, late enough for most drains to have begun."""
+    rng = random.Random(f"after drains {options.seed}")
+    drains = [at for at, event in events if event is Event.DRAIN and rng.random() < 0.5]
+    return [
+        (rng.uniform((at + options.seconds) / 2, options.seconds) // 1, Event.AFTER_DRAIN)
+        for at in drains
+    ]
 
 
 def _instance_protection(options: Options) -> list[tuple[float, Event]]:

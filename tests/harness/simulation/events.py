@@ -139,6 +139,7 @@ class Events:
             Event.QUARANTINE: partial(self._quarantine, cancels=False),
             Event.QUARANTINE_CANCELLED: partial(self._quarantine, cancels=True),
             Event.PAUSE_TAG: self._toggle_pause_tag,
+            Event.AFTER_DRAIN: self._follow_drain,
             Event.REPLACE_CANCELLED: self._cancel_replacement,
             Event.COMMANDS_UNDONE: self.undo_commands,
             Event.PAUSE: partial(command, control.Command.PAUSE),
@@ -449,6 +450,12 @@ class Events:
         self._write(ref, tags.LEAVING, disruption_records.format_records(asked))
         self._world.checker.asked.add((member.name, action))
         return True
+
+    def _follow_drain(self, ref: ScaleSetRef) -> bool:
+        records = self._context(ref).disruption_records
+        drained = [name for name, record in records.items() if record.action is Action.DRAIN]
+        action = self._rng.choice([Action.REPLACE, Action.REPLACE, Action.RESTART])
+        return bool(drained) and self.request(action, ref, drained[0])
 
     def _cancel_replacement(self, ref: ScaleSetRef) -> bool:
         context = self._context(ref)

@@ -231,6 +231,7 @@ class Event(StrEnum):
     QUARANTINE = "person quarantines"
     QUARANTINE_CANCELLED = "person cancels a quarantine"
     PAUSE_TAG = "person pauses or resumes the fleet"
+    AFTER_DRAIN = "person replaces or restarts a drained VM"
     REPLACE_CANCELLED = "person cancels a replacement"
     COMMANDS_UNDONE = "person ends drains, stops and pauses"
     PAUSE = "person pauses"
