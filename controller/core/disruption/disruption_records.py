@@ -179,6 +179,11 @@ class DisruptionRecord:
         return self.reason is Reason.ASKED and is_lasting
 
     @property
+    def is_kept_out(self) -> bool:
+        """Whether a person wants the VM out of service: by this request, or by an earlier drain that outlasts it."""
+        return self.is_by_person or self.stays_drained
+
+    @property
     def is_claimed_by_person(self) -> bool:
         """Whether a person's drain or request would still apply to the VM if its scale-in were withdrawn."""
         return self.stays_drained or self.deferred is not None

@@ -233,7 +233,7 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
     return frozenset(
         name
         for name, vm in moment.vms.items()
-        if (name in moment.disruption_records and moment.disruption_records[name].is_by_person)
+        if (name in moment.disruption_records and moment.disruption_records[name].is_kept_out)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and (name in kept or moment.at - vm.created_at > _DAY))
     )
@@ -289,6 +289,9 @@ def one_victim_for_one_reason(truth: DisruptionChecker, one: Disruption) -> Iter
         yield f"{one}: no observation of the pass showed its mark"
     if one.action is not Action.DRAIN and not _is_true(truth, one):
         yield f"{one}: this is not true of it"
+    is_kept = {record.stays_drained for record in one.disruption_records} == {True}
+    if is_kept and one.reason != "Asked" and one.action is not Action.DRAIN:
+        yield f"{one}: a person has drained it"
     for pool in (one.pool, None) if one.action is Action.REPLACE else ():
         limits, left = limits_of(one.fleet, pool), one.others(pool, lambda m: frozenset(m.vms))
         left |= {name for name in one.taken & one.moments[-1].vms.keys() if _stays(truth, name)}

@@ -1,0 +1,127 @@
+"""Stories about a VM that a person has drained, and then wants replaced or restarted."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+
+from controller.spec.values import Action
+from providers.base import Health, Priority
+from tests.features.lifecycle.test_promises import Web
+from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.tangled_fleet import set_health
+
+pytestmark = pytest.mark.slow
+
+
+def _drained_by_person(name: str, minutes: int = 2, **spec: Any) -> Web:
+    """Return a fleet eight minutes after a person has asked to drain a VM. ``minutes`` is the timeout of drains."""
+    web = Web(drain={"timeoutMinutes": minutes}, **spec)
+    web.missing = 1
+    web.ask(name, action=Action.DRAIN)
+    web.run(8)
+    web.missing = 0
+    return web
+
+
+def _waiting_for_drained_voter() -> Web:
+    """Return three voters, of which the first is drained. The majority keeps the second beside its successor."""
+    web = _drained_by_person(vm(1), quorum={})
+    web.ask(vm(2))
+    web.until(lambda: web.stalled == "Quorum")
+    return web
+
+
+def test_drained_voter_is_replaced_first() -> None:
+    """The replacement of a drained voter does not wait for another one that waits for its vote."""
+    web = _waiting_for_drained_voter()
+    web.ask(vm(1))
+    web.converge()
+    assert list(dict.fromkeys(web.names("delete"))) == [vm(1), vm(2)]
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_drained_voter_can_be_restarted() -> None:
+    """A drained voter is restarted on request while another one has the budget, and stays drained."""
+    web = _waiting_for_drained_voter()
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(20)
+    assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def test_drained_voter_keeps_the_surge() -> None:
+    """A drained voter stays for as long as its zone refuses its successors, although another is to be replaced too."""
+    web = _drained_by_person(vm(1), minutes=15, quorum={})
+    web.fill(web.vms[vm(1)].zone, minutes=100)
+    web.ask(vm(1), vm(2))
+    web.run(95)
+    assert (web.stalled, web.kinds(vm(1))) == ("Promise", ["drain"])
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_scale_in_beside_a_drained_voter() -> None:
+    """A zone keeps a voter if one of its two is named in a scale-in, and the other is drained and to be replaced."""
+    web = _drained_by_person(vm(1), replicas=5, quorum={})
+    web.ask(vm(1))
+    web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+    assert web.vms.keys().isdisjoint({vm(1), vm(4)})
+
+
+def test_drained_voter_awaits_its_move() -> None:
+    """In a scale-in, a drained voter that is to be replaced stays while its zone is full and has no other."""
+    web = _drained_by_person(vm(3), replicas=5, quorum={})
+    web.fill(web.vms[vm(3)].zone, minutes=30)
+    web.ask(vm(3))
+    web.edit(replicas=3)
+    web.run(28)
+    assert (web.stalled, web.kinds(vm(3))) == ("Promise", ["drain"])
+    web.converge()
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_drained_vm_keeps_base_regular() -> None:
+    """A surplus Spot VM does not take the place of a drained Regular one that is to be replaced."""
+    web = _drained_by_person(vm(1), replicas=5, spot={"evictionPolicy": "Delete", "baseRegular": 2})
+    web.ask(vm(1))
+    web.edit(replicas=4)
+    web.run(30)
+    assert Counter(found.priority for found in web.vms.values())[Priority.REGULAR] == 2
+
+
+def test_drained_vm_awaits_the_approval() -> None:
+    """The replacement of a drained VM carries out no part of a large scale-in that is not approved."""
+    web = _drained_by_person(vm(1), replicas=15)
+    web.ask(vm(1))
+    web.edit(replicas=4)
+    web.run(30)
+    assert (web.stalled, web.names("delete")) == ("ApprovalNeeded", [])
+
+
+@pytest.mark.parametrize(
+    "edit", [{"image": NEW}, {"operations": [{"id": "move", "do": "Redeploy", "members": "all"}]}]
+)
+def test_restart_exposes_to_no_other_work(edit: dict[str, Any]) -> None:
+    """Rollouts and operations pass over a drained VM, also at the end of its restart."""
+    web = _drained_by_person(vm(1), update=quick())
+    web.missing = 1
+    web.edit(**edit)
+    web.run(40)
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(40)
+    assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def test_restart_exposes_to_no_repair() -> None:
+    """A drained VM that its restart has not cured is not replaced."""
+    web = _drained_by_person(vm(1), repair={"actions": ["Replace"]})
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.run(1)
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.run(90)
+    assert web.kinds(vm(1)) == ["drain", "restart"]
