@@ -32,6 +32,7 @@ _ARM_SHARE, _LARGE_SHARE = 1 / 100, 1 / 200
 """Such runs take many times as long."""
 _LASTING_SHARE = 0.4
 _UNDISTURBED_SHARE = 0.1
+_SAME_VM_SHARE = 0.3
 _PROTECTED_SHARE = 0.05
 _RATE_FACTOR = 3.0
 """Runs with events are short, so faults with a rate per hour come more often in them."""
@@ -226,6 +227,7 @@ def _with_events(rng: random.Random, options: Options, *, large: bool) -> Option
         max_replicas=size + 1,
         closed=(start, start + rng.choice([6, 10])) if rng.random() < 0.12 else None,
         pace=rng.choices([0.0, 20.0, 60.0, 100.0], weights=(1, 2, 4, 43))[0],
+        same_vm=random.Random(f"same VM {options.seed}").random() < _SAME_VM_SHARE,
     )
 
 

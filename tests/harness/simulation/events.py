@@ -83,6 +83,7 @@ class Events:
         self._edits = 3000 if world.options.traits.follows_image else 1
         self.latest_image = f"{self._edits}.0.0"
         self._before: dict[str, tuple[Version, ...]] = {}
+        self._same_vm = ""
         self._skipped: set[str] = set()
         self._paused: set[str] = set()
         self.bad: dict[str, TemplateOutcome] = {}
@@ -328,10 +329,15 @@ class Events:
     # ---- Azure
 
     def choose_vm(self, ref: ScaleSetRef) -> InstanceRecord | None:
-        """Return a random member that runs."""
+        """Return a member that runs: a random one, or with ``same_vm`` the previous one."""
         members = self._world.checker.moment(ref).members.values()
         running = [vm for vm in members if vm.life.phase is Phase.RUNNING]
-        return self._rng.choice(running) if running else None
+        if not running:
+            return None
+        chosen = self._rng.choice([vm for vm in running if vm.name == self._same_vm] or running)
+        if self._world.options.same_vm:
+            self._same_vm = chosen.name
+        return chosen
 
     def _lose_zone(self, ref: ScaleSetRef) -> bool:
         if self._world.options.traits.fault_domains:

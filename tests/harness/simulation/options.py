@@ -279,6 +279,7 @@ class Options:
         replicas: The first size of the fleets; 0: random.
         closed: From and until which minute of the run ``update.windows`` is closed, on each day.
         pace: Least seconds between two passes of a daemon, unless a spec is edited; 0: as the daemon decides.
+        same_vm: An event for a single VM hits that of the previous one, as long as it runs.
     """
 
     seed: int
@@ -303,6 +304,7 @@ class Options:
     closed: tuple[int, int] | None = None
     hooks: Hooks = Hooks.DONE
     pace: float = 0.0
+    same_vm: bool = False
 
     def is_closed(self, seconds: float) -> bool:
         """Whether the windows are closed at this time of the run."""
