@@ -30,6 +30,8 @@ class Change:
     fenced_at: float = 0.0
     active: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
+    kept_drained: frozenset[str] = frozenset()
+    """The VMs that a person has drained: they got no connections then, nor would they if they stayed."""
     true_counts: tuple[tuple[int, int], ...] = ()
 
     @property

@@ -495,6 +495,10 @@ class DisruptionChecker(InvariantChecker):
             if self.world.options.arm and self._is_overtaken(change):
                 return
         moments = self._moments(process, change.ref)
+        records = moments[-1].disruption_records.items()
+        change.kept_drained = moments[-1].drained & {
+            name for name, record in records if record.stays_drained
+        }
         self.moved_between_pools[change.ref.name] += features.is_move_between_pools(
             self, change, intent.fleet, moments
         )

@@ -15,7 +15,7 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Prevented
 from controller.core.model.steps import Sweep
-from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, REPLACES
+from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, POOL, REPLACES
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
@@ -225,8 +225,11 @@ def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
     free = (vm for vm in counted if vm.name not in kept)
     failed = Counter(vm.pool or "" for vm in free if classify(vm.instance, now) in failures)
     wanted = Counter({pool: count.desired for pool, count in plan.counts.items()})
-    surplus = Counter(vm.pool or "" for vm in counted) - wanted
-    full = {vm.pool or "" for vm in counted if ADOPTED in vm.instance.tags} & surplus.keys()
+    new_tags = (step.tags for step in plan.steps if step.reason == "Adopt")
+    joining = [tags.get(POOL) or "" for tags in new_tags if ADOPTED in tags]
+    surplus = Counter(vm.pool or "" for vm in counted) + Counter(joining) - wanted
+    adopted = (vm.pool or "" for vm in counted if ADOPTED in vm.instance.tags)
+    full = {*adopted, *joining} & surplus.keys()
     if not full or not surplus.keys() <= wanted.keys():
         return False
     working = [vm for vm in counted if classify(vm.instance, now) not in failures]

@@ -47,7 +47,8 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     running += sum(vm.life.phase is Phase.STARTING for vm in truth.active_members(change.ref))
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
-    if len(deleted) > max(0, running - wanted) + early:
+    is_too_many = len(deleted) > max(0, running - wanted) + early
+    if is_too_many and not change.kept_drained.issuperset(deleted):
         truth.world.report("I10", f"{deleted} are deleted: {running} were running, {wanted} wanted")
 
 
