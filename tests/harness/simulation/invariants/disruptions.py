@@ -207,14 +207,13 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     # VMs that are missing for good use up ``maxUnavailable``.
     for_good = len(excused) + _lacking_elsewhere(one, pool)
     least = limits.wanted - max(limits.missing, for_good + _early(truth, one))
-    # A person's restart in the same pass has a lower floor, whichever of the two requests is sent first.
+    # A restart without a substitute in the same pass has a lower floor, whichever of the two requests is sent first.
     # So has one that is drained beside this VM, whose own drain has been checked already.
     is_drained = one.vm.name in one.moments[0].drained
     beside = one.others(pool, lambda at: at.drained) if is_drained else set()
     others = filter(None, map(one.moments[0].disruption_records.get, one.taken | beside))
-    if any(
-        record.reason is Reason.ASKED and record.action is not Action.REPLACE for record in others
-    ):
+    alone = {Reason.ASKED, Reason.OPERATION, Reason.MAINTENANCE} if is_alone else {Reason.ASKED}
+    if any(record.reason in alone and record.action is not Action.REPLACE for record in others):
         least = min(least, limits.wanted - 1)
     return max(least, min(1, limits.wanted - limits.missing))
 
