@@ -127,6 +127,11 @@ class PoolRollout:
     starts_by_itself: bool = False
 
     @property
+    def is_on_trial(self) -> bool:
+        """Whether it is proving, and has a place for that. A migration or a cost limit can leave its pool none."""
+        return self.proving and self.desired > 0
+
+    @property
     def is_rolled_back(self) -> bool:
         """Whether the pool returns, or has returned, to its earlier template."""
         return self.state == "RolledBack"

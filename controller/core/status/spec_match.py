@@ -407,7 +407,7 @@ def _rollouts(plan: Plan) -> list[str]:
 
 def is_changing(plan: Plan) -> bool:
     """Whether changes are planned or in progress. The cleanup of orphaned resources does not count."""
-    is_rolling = plan.rolling or any(one.proving for one in plan.rollouts)
+    is_rolling = plan.rolling or any(one.is_on_trial for one in plan.rollouts)
     is_disrupting = any(
         one.is_outstanding and (one.stage is not Stage.PENDING or one.reason in _REQUESTS)
         for one in plan.disruptions
@@ -426,7 +426,7 @@ def _forbidden_rest(plan: Plan) -> list[Disruption]:
     kept = [work for work in left if work.waits and work.waits.reason in LASTING]
     if not left or sum(map(disruption_notes.is_forbidden, kept)) < len(left):
         return []
-    is_proving = any(one.proving for one in plan.rollouts)
+    is_proving = any(one.is_on_trial for one in plan.rollouts)
     return [] if is_moving(plan) or is_proving or plan.continues_at else left
 
 
@@ -449,7 +449,7 @@ def will_change(plan: Plan) -> bool:
     """Whether changes continue without a person. A rollout can be paused, or new VMs do not serve."""
     if plan.lasting_wait:
         return False
-    rollouts = [one for one in plan.rollouts if (one.outdated or one.proving) and not one.idle]
+    rollouts = [one for one in plan.rollouts if (one.outdated or one.is_on_trial) and not one.idle]
     if is_moving(plan) or not all(one.held or one.stuck for one in rollouts):
         return True
     if not (rollouts or any(map(_waits_for_person, plan.disruptions))):

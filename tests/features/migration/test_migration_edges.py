@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.spec.values import Action
-from providers.base import LockLevel
+from providers.base import LockLevel, PowerOperation
 from providers.operations import SingleDelete
 from providers.simulated.world.companions import FailedProbe
 from providers.simulated.world.scenario import CapacityLimit, Cure
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, CONSENT, UNIFORM, MigratingFleet
-from tests.harness.running_fleet import NEW, OLD, pools, template, vm
+from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -444,3 +444,14 @@ def test_repaired_vm_counts_as_serving() -> None:
     fleet.until(lambda: any(found.acted_at for found in fleet.disruption_records.values()))
     fleet.edit(migration=None)
     fleet.until(lambda: not fleet.old_serving, 30)
+
+
+def test_empty_pool_hides_no_stall() -> None:
+    """A migration that waits for a deallocated VM is stalled, although a pool that is still empty has a new template to prove."""
+    fleet = MigratingFleet(**pools(a=2, b=1), update=quick(maxSurge=1))
+    fleet.until(lambda: fleet.sent("install"))
+    fleet.skip(5)
+    fleet.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    fleet.edit(**pools(NEW, a=2, b=1))
+    fleet.run(30)
+    assert fleet.stalled == "InstancesStopped"
