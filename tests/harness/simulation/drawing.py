@@ -219,6 +219,7 @@ def _with_events(rng: random.Random, options: Options, *, large: bool) -> Option
     is_mistake = (0.0, first) in events and first in _LARGE_MISTAKES
     size = _NEEDS_APPROVAL if is_mistake else rng.choice([16, 40]) if large else size
     start = rng.choice([0, 0, 6, 8, 10])
+    own_rng = random.Random(f"same VM {options.seed}")
     return replace(
         options,
         seconds=seconds,
@@ -227,7 +228,7 @@ def _with_events(rng: random.Random, options: Options, *, large: bool) -> Option
         max_replicas=size + 1,
         closed=(start, start + rng.choice([6, 10])) if rng.random() < 0.12 else None,
         pace=rng.choices([0.0, 20.0, 60.0, 100.0], weights=(1, 2, 4, 43))[0],
-        same_vm=random.Random(f"same VM {options.seed}").random() < _SAME_VM_SHARE,
+        same_vm=own_rng.random() < _SAME_VM_SHARE,
     )
 
 

@@ -211,9 +211,14 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     # So has one that is drained beside this VM, whose own drain has been checked already.
     is_drained = one.vm.name in one.moments[0].drained
     beside = one.others(pool, lambda at: at.drained) if is_drained else set()
-    others = filter(None, map(one.moments[0].disruption_records.get, one.taken | beside))
+    vms = one.moments[0].vms
+    taken = {
+        name for name in one.taken & vms.keys() if pool in (None, pool_of(one.fleet, vms[name]))
+    }
+    others = filter(None, map(one.moments[0].disruption_records.get, taken | beside))
     alone = {Reason.ASKED, Reason.OPERATION, Reason.MAINTENANCE} if is_alone else {Reason.ASKED}
-    if any(record.reason in alone and record.action is not Action.REPLACE for record in others):
+    restarts = (record for record in others if record.action is not Action.REPLACE)
+    if any(record.reason in alone for record in restarts):
         least = min(least, limits.wanted - 1)
     return max(least, min(1, limits.wanted - limits.missing))
 

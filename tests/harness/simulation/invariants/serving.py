@@ -48,7 +48,8 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     # If new VMs need their room, one in twenty is deleted early.
     early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
     is_too_many = len(deleted) > max(0, running - wanted) + early
-    if is_too_many and not change.kept_drained.issuperset(deleted):
+    is_surplus = len(deleted) <= len(change.active) - wanted
+    if is_too_many and not (is_surplus and change.kept_drained.issuperset(deleted)):
         truth.world.report("I10", f"{deleted} are deleted: {running} were running, {wanted} wanted")
 
 
