@@ -440,9 +440,16 @@ def _stopped(observed: Observed) -> frozenset[str]:
 
 
 def request(
-    records: Sequence[DisruptionRecord], members: Iterable[Member], action: Action = Action.REPLACE
+    records: Sequence[DisruptionRecord],
+    members: Iterable[Member],
+    action: Action = Action.REPLACE,
+    *,
+    now: datetime | None = None,
 ) -> tuple[DisruptionRecord, ...]:
-    """Add a person's request for an action on VMs. It takes the place of other records, and continues their drains."""
+    """Add a person's request for an action on VMs. It takes the place of other records, and continues their drains.
+
+    Without ``now``, which callers of 0.2.0 do not pass, a drain that has not begun is dropped.
+    """
     found = {record.key: record for record in records}
     for key in map(key_of, members):
         before = found.get(key, DisruptionRecord(key, None, waits=True))
@@ -451,6 +458,9 @@ def request(
             continue
         # What has begun keeps its place in the budget only if it is continued.
         continues = before.action is action and before.acted_at is None
+        if now and before.is_command and before.action is Action.DRAIN:
+            # Only a drain with a start can be kept. The floor is checked before a provisional one begins.
+            before = before.draining(now)
         was_drained = before.action is Action.DRAIN and before.drained_at is not None
         found[key] = DisruptionRecord(
             key,

@@ -14,6 +14,7 @@ from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection.data_disks import data_disks_deleted_with
 from controller.core.rollout import advance
 from controller.engine.actions.requests import ActionError
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
-    from controller.spec.values import Action
 
 WHO_ACTS = f"The daemon starts within a minute. Without a daemon, run {suggest('reconcile --until-converged')}."
 
@@ -122,6 +122,7 @@ def overridden(context: PlanningContext, member: Member, action: Action) -> Iter
         record is None
         or record.action is action
         or record.acted_at
+        or record.action is Action.DRAIN
         or (record.drained_at and record.is_by_person and not record.waits)
     ):
         return

@@ -112,7 +112,7 @@ def _decide(
             else one
             for one in disruption_records.read_records(context.observed)
         )
-        wanted = disruption_records.request(tuple(present), [member], action)
+        wanted = disruption_records.request(tuple(present), [member], action, now=context.now)
         first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
         return Decision(
             _RECORDED,
@@ -142,9 +142,11 @@ def _records_now(
 ) -> tuple[DisruptionRecord, ...]:
     """Return the disruption records for work that begins at once.
 
-    A drain keeps a person's stop, so that repair does not start the VM later.
+    A drain keeps a person's stop, also one that an unsent request has overwritten, so that repair does not start the VM later.
     """
     record = instance_checks.find_request(context, member)
+    if record and record.is_command and record.acted_at is None and power.stopped_among([member]):
+        (record,) = power.with_stops([record], [member], context.now)
     if (
         action is not Action.DRAIN
         or record is None

@@ -63,7 +63,8 @@ def _new_tags(
             raise ActionError(
                 f"{member.name} is not replaced, because {why}", hint=instance_checks.DELETE_DISKS
             )
-    return instance_checks.records_value(context, disruption_records.request(present, members))
+    wanted = disruption_records.request(present, members, now=context.now)
+    return instance_checks.records_value(context, wanted)
 
 
 def _replaced_among(context: PlanningContext, members: Sequence[Member]) -> list[Member]:

@@ -348,3 +348,14 @@ def test_deferred_request_is_withdrawn(shell: Shell, request_: str, withdrawal: 
     assert fleet.reconcile("--audit", "a.log").code == 0
     assert {one["call"] for one in fleet.intents()} <= {"putGroup", "setTraffic"}
     assert (fleet.status()["available"], fleet.work()) == (3, [])
+
+
+def test_stop_outlasts_two_requests(shell: Shell) -> None:
+    """A VM stays recorded as stopped if a drain takes the place of its requested replacement, and is cancelled."""
+    fleet = RunningFleet.create(shell)
+    assert shell.run("stop", "web/web-000001").code == 0
+    fleet.reconcile()
+    for command in ("replace", "drain", "drain --cancel"):
+        assert shell.run(*command.split(), "web/web-000001").code == 0
+    fleet.reconcile()
+    assert fleet.work() == [("web-000001", "Stop", "Resting")]

@@ -125,3 +125,18 @@ def test_restart_exposes_to_no_repair() -> None:
     set_health(web, vm(1), Health.UNHEALTHY)
     web.run(90)
     assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def test_waiting_drain_outlasts_a_restart() -> None:
+    """A drain that waits for the floor still holds after a restart that was requested meanwhile."""
+    web = Web(update=quick(), drain={"timeoutMinutes": 2})
+    web.missing = 1
+    set_health(web, vm(2), Health.UNHEALTHY)
+    for action in (Action.DRAIN, Action.RESTART):
+        web.ask(vm(1), action=action)
+        web.run(3)
+    assert web.kinds(vm(1)) == []
+    set_health(web, vm(2), Health.HEALTHY)
+    web.edit(NEW)
+    web.run(60)
+    assert web.kinds(vm(1)) == ["drain", "restart"]
