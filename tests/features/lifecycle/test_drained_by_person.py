@@ -140,3 +140,14 @@ def test_waiting_drain_outlasts_a_restart() -> None:
     web.edit(NEW)
     web.run(60)
     assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def test_waiting_drain_stops_no_replacement() -> None:
+    """A VM whose drain waits for one in doubt counts as running, so that one can be replaced first."""
+    web = Web(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(3)
+    web.ask(vm(1), vm(2))
+    web.converge()
+    assert list(dict.fromkeys(web.names("delete"))) == [vm(2), vm(1)]
