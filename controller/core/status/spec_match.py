@@ -287,9 +287,8 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         if one.stage is Stage.RESTING and one.action is Action.DRAIN and one.reason is Reason.ASKED
     ]
     if drained:
-        yield Mismatch(
-            DRAINED, f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained", lasting=True
-        )
+        words = f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained"
+        yield Mismatch(DRAINED, words, lasting=not _in_hand(plan).issuperset(drained))
     in_hand = _in_hand(plan) | _may_be_spared(plan) | _may_be_moved(observed, plan)
     stuck = (
         work

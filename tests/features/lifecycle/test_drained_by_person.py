@@ -1,4 +1,4 @@
-"""Stories about a VM that a person has drained, and then wants replaced or restarted."""
+"""Stories about a VM that a person has drained, and the work that follows on it."""
 
 from __future__ import annotations
 
@@ -151,3 +151,14 @@ def test_waiting_drain_stops_no_replacement() -> None:
     web.ask(vm(1), vm(2))
     web.converge()
     assert list(dict.fromkeys(web.names("delete"))) == [vm(2), vm(1)]
+
+
+def test_drained_victim_is_no_stall() -> None:
+    """A drained VM needs no person if a scale-in deletes it when a suspension ends."""
+    web = _drained_by_person(vm(1), replicas=4)
+    suspension = {"process": "delete", "owner": "ops", "reason": "audit"}
+    web.edit(replicas=3, suspend=[suspension | {"until": "2026-11-21T12:40:00Z"}])
+    web.run(20)
+    assert web.stalled is None
+    web.converge()
+    assert vm(1) not in web.vms
