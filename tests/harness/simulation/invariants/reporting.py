@@ -13,7 +13,7 @@ from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import PLANNED_RESTARTS, Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
 from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, POOL, REPLACES
 from providers.base import Health, PowerState
@@ -195,15 +195,15 @@ def plan_is_reported(
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
-    leaving = failed + _count_entering_quarantine(plan, report.observed)
+    leaving = failed + len(_entering_quarantine(plan, report.observed))
     needs_person = report.awaits_approval and not (0 < surplus <= leaving or becomes_small)
-    needs_person = needs_person and not _failures_make_room_for_adopted(plan, report.observed)
+    needs_person = needs_person and not _room_is_made_for_adopted(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
 
 
-def _count_entering_quarantine(plan: Plan, observed: Observed) -> int:
-    """Count the members whose quarantine was requested, and whose drain is moving and began less than ten minutes ago."""
+def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
+    """Return the members whose quarantine was requested, and whose drain is moving and began less than ten minutes ago."""
     requested = {vm.name for vm in observed.owned if key_of(vm) in read_entries(observed)}
     long_ago = observed.observed_at - timedelta(minutes=10)
     requested -= {
@@ -212,18 +212,20 @@ def _count_entering_quarantine(plan: Plan, observed: Observed) -> int:
         if record.first_drained_at and record.first_drained_at <= long_ago
     }
     moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
-    return sum(work.instance in requested and work.action == "Drain" for work in moving)
+    return requested & {work.instance for work in moving if work.action == "Drain"}
 
 
-def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
-    """Whether the pools with adopted VMs are too large only by failed creations and substitutes, and others shrink little."""
+def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
+    """Whether the pools with adopted VMs are too large only by failed creations, quarantines and substitutes, and others shrink little."""
     if plan.approval is None or "spec.adopt" not in plan.approval.why:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
     kept = {one.instance for one in plan.blocked if _CONDITION_OF.get(one.reason) == "Locked"}
     free = (vm for vm in counted if vm.name not in kept)
-    failed = Counter(vm.pool or "" for vm in free if classify(vm.instance, now) in failures)
+    going = {vm.name for vm in counted if classify(vm.instance, now) in failures}
+    going |= _entering_quarantine(plan, observed)
+    freed = Counter(vm.pool or "" for vm in free if vm.name in going)
     wanted = Counter({pool: count.desired for pool, count in plan.counts.items()})
     new_tags = (step.tags for step in plan.steps if step.reason == "Adopt")
     joining = [tags.get(POOL) or "" for tags in new_tags if ADOPTED in tags]
@@ -232,20 +234,15 @@ def _failures_make_room_for_adopted(plan: Plan, observed: Observed) -> bool:
     full = {*adopted, *joining} & surplus.keys()
     if not full or not surplus.keys() <= wanted.keys():
         return False
-    working = [vm for vm in counted if classify(vm.instance, now) not in failures]
-    beside_failures = [vm for vm in working if failed[vm.pool or ""]]
-    left = surplus - failed - _substitutes(plan, beside_failures)
+    staying = [vm for vm in counted if vm.name not in going and freed[vm.pool or ""]]
+    left = surplus - freed - _substitutes(staying)
     return full.isdisjoint(left) and not _is_large(left.total(), plan.desired)
 
 
-def _substitutes(plan: Plan, vms: list[Member]) -> Counter[str]:
-    """Count by pool the VMs in a planned restart for which another VM of the pool was created."""
-    idle = {Stage.PENDING, Stage.RESTING}
-    begun = (work for work in plan.disruptions if work.stage not in idle)
-    restarted = {work.instance for work in begun if work.reason in PLANNED_RESTARTS}
+def _substitutes(vms: list[Member]) -> Counter[str]:
+    """Count by pool the VMs for which another VM of the pool was created. One of the two goes without an approval."""
     named = {(vm.pool, vm.instance.tags.get(REPLACES)) for vm in vms}
-    helped = (vm for vm in vms if (vm.pool, vm.name) in named)
-    return Counter(vm.pool or "" for vm in helped if vm.name in restarted)
+    return Counter(vm.pool or "" for vm in vms if (vm.pool, vm.name) in named)
 
 
 def _is_large(removed: int, left: int) -> bool:
