@@ -93,7 +93,7 @@ def draining(
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
     if record.is_provisional and record.drained_at and context.now > record.drained_at:
-        record = _started_now(context, record)
+        record = started_now(context, record)
     earliest = earliest_request(context, record)
     if context.now < earliest and not one.is_imminent:
         return record, DrainState(Blocked(Prevented.DRAINING, _BEGINS, until=earliest))
@@ -119,7 +119,7 @@ def draining(
     return replace(record, is_provisional=False) if is_known else record, state
 
 
-def _started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
+def started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
     """Return the record of a drain whose time begins now. Its hooks may have been called before a crash, so it keeps its id."""
     first, start = record.first_drained_at, tag_values.next_minute(context.now)
     postponed = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import disruption_records
+from controller.core.disruption import disruption_records, drain
 from controller.core.gate.commands import refusal
 from controller.core.model import tag_values
 from controller.spec.values import Action
@@ -39,6 +39,8 @@ def records_before_request(
             # The floor is checked before a provisional drain begins. It knows nothing of ``--force``.
             is_forced = bool(refusal(context, member, action))
             begun = record.draining(context.now)
+            if is_forced and begun.is_provisional:
+                begun = drain.started_now(context, begun)
             return replace(
                 begun, waits=False, is_provisional=begun.is_provisional and not is_forced
             )

@@ -352,8 +352,7 @@ def _named_first(context: PlanningContext, member: Member) -> Blocked | None:
     if not named or member.name in named:
         return None
     # The floor keeps the named VM while this one does not serve, and waiting ends no drain that a person has asked for.
-    record = context.disruption_records.get(member.name)
-    if record and record.stays_drained:
+    if is_kept_drained(context, member):
         return None
     return Blocked(Prevented.BUDGET, f"a scale-in comes first, to delete {named[0]}")
 

@@ -66,9 +66,9 @@ def is_only_recorded(context: PlanningContext, member: Member, record: Disruptio
 
 
 def is_kept_drained(context: PlanningContext, member: Member) -> bool:
-    """Whether a person has drained a VM before the work on it. It does not serve again however long that work waits."""
+    """Whether a person's drain precedes the work on a VM. Begun or not, nothing counts on that VM, however long it waits."""
     record = context.disruption_records.get(member.name)
-    return bool(record and record.stays_drained and not is_only_recorded(context, member, record))
+    return record is not None and record.stays_drained
 
 
 @once_per_context

@@ -13,7 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
-from controller.core.disruption.work import Work, is_only_recorded, substitutes_in
+from controller.core.disruption.work import is_only_recorded, substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -26,11 +26,12 @@ from controller.core.scaling import down_surplus, early_deletion, scaling, subst
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping
+    from collections.abc import Collection, Iterator
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.candidate import Candidate
+    from controller.core.disruption.work import Work
     from controller.core.gate.ledger import Ledger
     from controller.core.model.observed import Member
 
@@ -41,11 +42,10 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them. So do
     those whose request is repeated.
     """
-    records, undrained = context.disruption_records, _waiting_with_traffic(context)
+    records = context.disruption_records
     serving = {
         **context.serving,
         **{name: Answer.NO for name, record in records.items() if record.has_no_traffic},
-        **undrained,
         **{
             work.member.name: context.health[work.member.name]
             for work in marking.select(context).active
@@ -62,7 +62,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     uncreated = Counter[str]() if draft.giving_way else wanted - sizes - started
     in_place = _in_place(context, draft)
     lasting = {
-        member.name: undrained.get(member.name, context.serving[member.name])
+        member.name
         for member in in_place
         if context.serving[member.name] is not Answer.YES
         and _is_lasting(context, member, uncreated)
@@ -70,7 +70,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
     return replace(
         ledger,
         context=context,
-        counts=ledger.counts.not_awaiting(set(lasting)),
+        counts=ledger.counts.not_awaiting(lasting),
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
@@ -93,17 +93,6 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
 def has_traffic_yet(context: PlanningContext, work: Work) -> bool:
     """Whether a person's drain is only recorded. It cannot be undone once another request follows it, but it can still wait."""
     return work.record.stays_drained and is_only_recorded(context, work.member, work.record)
-
-
-def _waiting_with_traffic(context: PlanningContext) -> dict[str, Answer]:
-    """Return that a VM may serve while a person's drain waits for its turn. Only a hook could have taken it out yet."""
-    return {
-        candidate.member.name: Answer.UNKNOWN
-        for candidate, _ in marking.select(context).pending
-        if (record := context.disruption_records.get(candidate.member.name)) and record.waits
-        if has_traffic_yet(context, Work(candidate, record))
-        if context.health[candidate.member.name] is Answer.YES
-    }
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:
@@ -159,7 +148,7 @@ def _short_domains(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
 
 
 def _count(
-    context: PlanningContext, lasting: Mapping[str, Answer], serving: Collection[Member]
+    context: PlanningContext, lasting: Collection[str], serving: Collection[Member]
 ) -> Counter[tuple[str | None, Answer]]:
     """Count the ``lasting`` VMs, which nothing will bring back, by pool or fleet (None) and by whether they may serve.
 
@@ -167,11 +156,11 @@ def _count(
     """
     filled = Counter(context.pools[vm.name].name for vm in serving)
     found: Counter[tuple[str | None, Answer]] = Counter()
-    for name in sorted(lasting, key=lambda name: lasting[name] is not Answer.NO):
+    for name in sorted(lasting, key=lambda name: context.serving[name] is not Answer.NO):
         pool = context.pools[name]
         if filled[pool.name] < pool.count:
             filled[pool.name] += 1
-            found.update((key, lasting[name]) for key in (pool.name, None))
+            found.update((key, context.serving[name]) for key in (pool.name, None))
     return found
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records, remaining_budget
 from controller.core.disruption.backend_pool_tag import recorded_pools
+from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.suggestions import suggest
@@ -118,6 +119,9 @@ def find_request(context: PlanningContext, member: Member) -> DisruptionRecord |
 def overridden(context: PlanningContext, member: Member, action: Action) -> Iterator[str]:
     """Say which request for a VM is lost by a new one: each VM has one disruption record."""
     record = find_request(context, member)
+    quarantine = read_entries(context.observed).get(disruption_records.key_of(member))
+    if quarantine and quarantine.is_draining and action is not Action.DRAIN:
+        yield f"This takes the place of the quarantine of {member.name}."
     if (
         record is None
         or record.action is action

@@ -142,11 +142,9 @@ def _records_now(
 ) -> tuple[DisruptionRecord, ...]:
     """Return the disruption records for work that begins at once.
 
-    A drain keeps a person's stop, also one that an unsent request has overwritten, so that repair does not start the VM later.
+    A drain keeps a person's stop, so that repair does not start the VM later.
     """
     record = instance_checks.find_request(context, member)
-    if record and record.is_command and record.acted_at is None and power.stopped_among([member]):
-        (record,) = power.with_stops([record], [member], context.now)
     if (
         action is not Action.DRAIN
         or record is None

@@ -350,12 +350,9 @@ def test_deferred_request_is_withdrawn(shell: Shell, request_: str, withdrawal: 
     assert (fleet.status()["available"], fleet.work()) == (3, [])
 
 
-def test_stop_outlasts_two_requests(shell: Shell) -> None:
-    """A VM stays recorded as stopped if a drain takes the place of its requested replacement, and is cancelled."""
-    fleet = RunningFleet.create(shell)
-    assert shell.run("stop", "web/web-000001").code == 0
-    fleet.reconcile()
-    for command in ("replace", "drain", "drain --cancel"):
-        assert shell.run(*command.split(), "web/web-000001").code == 0
-    fleet.reconcile()
-    assert fleet.work() == [("web-000001", "Stop", "Resting")]
+def test_request_names_the_ended_quarantine(shell: Shell) -> None:
+    """A command says that it ends a quarantine which has not begun."""
+    RunningFleet.create(shell)
+    assert shell.run("quarantine", "web/web-000001", "--for", "1h").code == 0
+    said = words(shell.run("replace", "web/web-000001").out)
+    assert "This takes the place of the quarantine of web-000001." in said

@@ -7,6 +7,8 @@ from typing import Any
 
 import pytest
 
+from controller.core.disruption.power import records_before_request
+from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import Health, Priority
 from tests.features.lifecycle.test_promises import Web
@@ -142,12 +144,20 @@ def test_waiting_drain_outlasts_a_restart() -> None:
     assert web.kinds(vm(1)) == ["drain", "restart"]
 
 
-def test_waiting_drain_stops_no_replacement() -> None:
-    """A VM whose drain waits for one in doubt counts as running, so that one can be replaced first."""
-    web = Web(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+def _with_waiting_drain(**spec: Any) -> Web:
+    """Return a fleet in which the drain of the first VM waits, because the second may not serve."""
+    web = Web(drain={"timeoutMinutes": 2}, **spec)
+    web.missing = 1
     set_health(web, vm(2), Health.UNKNOWN)
     web.ask(vm(1), action=Action.DRAIN)
     web.run(3)
+    return web
+
+
+def test_waiting_drain_stops_no_replacement() -> None:
+    """A VM whose drain waits for one in doubt counts as running, so that one can be replaced first."""
+    web = _with_waiting_drain(replicas=2, update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 0
     web.ask(vm(1), vm(2))
     web.converge()
     assert list(dict.fromkeys(web.names("delete"))) == [vm(2), vm(1)]
@@ -162,3 +172,23 @@ def test_drained_victim_is_no_stall() -> None:
     assert web.stalled is None
     web.converge()
     assert vm(1) not in web.vms
+
+
+def test_waiting_drain_keeps_its_vote() -> None:
+    """A voter in doubt is replaced first, with the vote of another whose drain waits for it."""
+    web = _with_waiting_drain(quorum={})
+    web.ask(vm(1), vm(2))
+    web.converge()
+    assert list(dict.fromkeys(web.names("delete"))) == [vm(2), vm(1)]
+
+
+def test_forced_drain_gets_its_time() -> None:
+    """The time of a drain that has waited long begins when a person forces it."""
+    web = _with_waiting_drain()
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(20)
+    now = web.region.clock.now
+    context = observe_context(web.fleet, web.last.observed, web.memory, now)
+    (record,) = records_before_request(context, context.observed.owned[0], Action.DRAIN)
+    assert not record.is_provisional
+    assert record.drained_at >= now
