@@ -17,7 +17,7 @@ from controller.core.scaling import scaling
 from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -44,12 +44,14 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
     return (helpers[0].name,) if is_better else ()
 
 
-def find_misplaced(context: PlanningContext) -> list[Member]:
-    """Return the VMs that were created for others which stay, and that would be better in another domain."""
+def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list[Member]:
+    """Return the VMs that were created for others which stay, and that would be better in another domain once some are ``gone``."""
 
     @cache
     def has_better(pool: str, origin: str) -> bool:
-        return any(_is_better(context, pool, origin, other) for other in context.topology.eligible)
+        return any(
+            _is_better(context, pool, origin, other, gone) for other in context.topology.eligible
+        )
 
     doubles = find_doubles(context, context.by_phase.active)
     return [
@@ -62,13 +64,15 @@ def find_misplaced(context: PlanningContext) -> list[Member]:
     ]
 
 
-def _is_better(context: PlanningContext, pool: str, origin: str, target: str) -> bool:
+def _is_better(
+    context: PlanningContext, pool: str, origin: str, target: str, gone: Collection[str] = ()
+) -> bool:
     """Whether this move of a VM would bring the spread nearer to ``maxSkew``. The other promises have the moves of ``kept_promises``."""
     topology = context.topology
     promises = Promises(context.fleet, topology.eligible)
     if context.fleet.quorum or promises.survival(pool):
         return False
-    active = context.by_phase.active
+    active = (vm for vm in context.by_phase.active if vm.name not in gone)
     present = Counter((context.pools[vm.name].name, topology.domain_of(vm)) for vm in active)
     instead = moved(present, pool, origin, target)
     is_worse = promises.broken_by(present, instead, pool)

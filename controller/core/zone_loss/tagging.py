@@ -55,14 +55,16 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     is_known = context.memory.all_known_below is not None
     if not (is_known or all_members_present(context.fleet, context.observed)):
         return
-    busy = {one.name for one in draft.deleted}
-    busy |= {step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)}
+    gone = {one.name for one in draft.deleted}
+    busy = gone | {
+        step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)
+    }
     busy |= context.unaffordable
     # After a move that a promise is owed, a substitute must go before the other VMs of its domain.
     busy.update(_in_domains_to_shrink(context, draft))
     # While other VMs come and go, the place that a helper has taken may yet get a better one.
     if draft.placed or context.by_phase.deleting or context.decisions.replacing:
-        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context))
+        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, gone))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
     if context.observed.costs:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}

@@ -11,6 +11,7 @@ from controller.core.disruption.power import records_before_request
 from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import Health, Priority
+from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.tangled_fleet import set_health
@@ -192,3 +193,13 @@ def test_forced_drain_gets_its_time() -> None:
     (record,) = records_before_request(context, context.observed.owned[0], Action.DRAIN)
     assert not record.is_provisional
     assert record.drained_at >= now
+
+
+def test_zone_outlasts_a_rollback() -> None:
+    """If the successors of a drained VM fail, that of another VM does not stay in their place after the rollback."""
+    web = _drained_by_person(vm(3), update=quick(maxSurge=2))
+    web.region.add(BadTemplate(image=NEW))
+    web.ask(vm(3))
+    web.edit(NEW)
+    web.run(90)
+    assert (web.stalled, web.zones) == ("RolledBack", {"1": 1, "2": 1, "3": 1})
