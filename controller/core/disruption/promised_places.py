@@ -247,14 +247,15 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    # A VM in doubt or drained may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
-    is_in_doubt = context.health[member.name] is not Answer.YES
-    may_be_missing = is_in_doubt and budget_of(context.fleet, pool).missing
-    if _surplus(context, pool) or may_be_missing or is_kept_drained(context, member):
-        return None
     others = context.members_of(
         pool, (vm for vm in context.by_phase.active if vm.name in successors)
     )
+    # A VM in doubt or drained may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
+    is_in_doubt = context.health[member.name] is not Answer.YES
+    is_beside_drain = any(is_kept_drained(context, vm) for vm in others)
+    may_be_missing = is_in_doubt and (budget_of(context.fleet, pool).missing or is_beside_drain)
+    if _surplus(context, pool) or may_be_missing or is_kept_drained(context, member):
+        return None
     # A VM whose successor is misplaced keeps its own place, so that successor is the one that is left over.
     kept = [vm for vm in others if vm.name in _weakened_by_successors(context)]
     misplaced = [successors[vm.name] for vm in kept]

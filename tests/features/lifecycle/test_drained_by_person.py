@@ -203,3 +203,14 @@ def test_zone_outlasts_a_rollback() -> None:
     web.edit(NEW)
     web.run(90)
     assert (web.stalled, web.zones) == ("RolledBack", {"1": 1, "2": 1, "3": 1})
+
+
+def test_waiting_drain_has_the_surge() -> None:
+    """A VM in doubt is replaced although the surge is a silent successor, for which a drain waits."""
+    web = _with_waiting_drain(update=quick(maxSurge=1))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("install"))
+    set_health(web, vm(4), Health.UNKNOWN)
+    web.ask(vm(2))
+    web.until(lambda: vm(2) not in web.vms, 40)
+    assert vm(1) in web.serving
