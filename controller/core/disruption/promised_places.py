@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.hung import may_be_due_to_hook
-from controller.core.disruption.work import is_kept_drained
+from controller.core.disruption.work import is_kept_drained, is_only_recorded
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
@@ -250,11 +250,7 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     others = context.members_of(
         pool, (vm for vm in context.by_phase.active if vm.name in successors)
     )
-    # A VM in doubt or drained may go first: the VMs that have the surge may be kept until it is gone, so it would never get a successor.
-    is_in_doubt = context.health[member.name] is not Answer.YES
-    is_beside_drain = any(is_kept_drained(context, vm) for vm in others)
-    may_be_missing = is_in_doubt and (budget_of(context.fleet, pool).missing or is_beside_drain)
-    if _surplus(context, pool) or may_be_missing or is_kept_drained(context, member):
+    if _surplus(context, pool) or _goes_before(context, member, others):
         return None
     # A VM whose successor is misplaced keeps its own place, so that successor is the one that is left over.
     kept = [vm for vm in others if vm.name in _weakened_by_successors(context)]
@@ -269,6 +265,19 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     promise = next(filter(None, broken), None)
     words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
+
+
+def _goes_before(context: PlanningContext, member: Member, with_surge: Iterable[Member]) -> bool:
+    """Whether a drained VM or one in doubt needs no successor first. The VMs that have the surge may be kept until it is gone."""
+    if is_kept_drained(context, member):
+        return True
+    if context.health[member.name] is Answer.YES:
+        return False
+    pool, records = context.pools[member.name], context.disruption_records
+    drained = (vm for vm in with_surge if is_kept_drained(context, vm))
+    holds_up_drain = any(is_only_recorded(context, vm, records[vm.name]) for vm in drained)
+    risks_only_skew = _promises(context).survival(pool.name) is None and not context.fleet.quorum
+    return budget_of(context.fleet, pool).missing > 0 or (holds_up_drain and risks_only_skew)
 
 
 def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | None:

@@ -214,3 +214,13 @@ def test_waiting_drain_has_the_surge() -> None:
     web.ask(vm(2))
     web.until(lambda: vm(2) not in web.vms, 40)
     assert vm(1) in web.serving
+
+
+def test_voter_in_doubt_keeps_its_zone() -> None:
+    """A voter in doubt whose zone is full does not go for the successor of another, whose drain waits."""
+    web = _with_waiting_drain(quorum={})
+    web.fill(web.vms[vm(2)].zone)
+    for name in (vm(1), vm(2)):
+        web.ask(name)
+        web.run(8)
+    assert web.kinds(vm(2)) == []
