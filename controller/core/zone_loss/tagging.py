@@ -10,6 +10,7 @@ from controller.core.cleanup.orphans import all_members_present
 from controller.core.gate.kept_promises import earlier_sizes
 from controller.core.gate.proposal import WORK
 from controller.core.lifecycle import tag_copies
+from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.core.model.steps import Create, Install, Operate, Tag
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
@@ -64,7 +65,9 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     busy.update(_in_domains_to_shrink(context, draft))
     # While other VMs come and go, the place that a helper has taken may yet get a better one.
     if draft.placed or context.by_phase.deleting or context.decisions.replacing:
-        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, gone))
+        # A VM that works is deleted because the helper takes its place. One that has failed leaves a gap.
+        failed = {name for name in gone if context.health.get(name) is not Answer.YES}
+        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, failed))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
     if context.observed.costs:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}

@@ -489,7 +489,7 @@ def test_persons_drain_behind_a_silent_vm() -> None:
 
 @pytest.mark.parametrize("action", [Action.RESTART, Action.REIMAGE, Action.DEALLOCATE])
 def test_no_wait_for_a_drained_vm(action: Action) -> None:
-    """A replacement does not wait for a VM that a person has drained, whose next request waits behind it and leaves it drained."""
+    """A replacement does not wait for a VM that a person has drained, whose next request leaves it drained."""
     web = RunningFleet(replicas=3, drain={"timeoutMinutes": 1})
     web.missing = 1
     web.ask(vm(3), action=Action.DRAIN)
@@ -497,7 +497,7 @@ def test_no_wait_for_a_drained_vm(action: Action) -> None:
     web.ask(vm(1))
     web.one_pass()
     web.ask(vm(3), action=action)
-    web.until(lambda: action.lower() in web.kinds(vm(3)), 60)
+    web.until(lambda: action.lower() in web.kinds(vm(3)) and web.sent("delete"), 60)
     assert (web.names("delete"), web.sent("restore")) == ([vm(1)], [])
 
 
