@@ -219,7 +219,7 @@ class RunningFleet:
         observed = self.preview().observed
         members = [one for one in observed.members if one.name in names]
         found = disruption_records.request(
-            disruption_records.read_records(observed), members, action, now=self.region.clock.now
+            disruption_records.read_records(observed), members, action
         )
         self.write_tags(
             tag_values.with_value(self.tags, tags.LEAVING, disruption_records.format_records(found))

@@ -117,7 +117,7 @@ def notes(context: PlanningContext) -> Iterator[str]:
         drained = [
             name
             for name, record in context.disruption_records.items()
-            if record.has_no_traffic and not record.is_kept_out
+            if record.has_no_traffic and not record.is_wanted_out
         ]
         if drained:
             yield f"warning: nothing ends the drain of {some(drained)}; to do that, set state: Present until it has ended"

@@ -6,7 +6,8 @@ first request was made, and ``!`` if a person asked for it), ``-`` a drain that 
 A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
 ``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in is
 the request that it has taken the place of, with ``+`` if that is a stop that was sent. ``*`` says that ``identity.lostZones``
-has asked for the replacement, which can take the place of a request too. These three stand apart, so that older versions skip them.
+has asked for the replacement, which can take the place of a request too. A separate ``!`` is a person's drain that has not begun.
+These four stand apart, so that older versions skip them.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -75,7 +76,7 @@ _ENTRY = re.compile(
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
     r"(?: <(?P<postponed>\d{1,6}))?"
     rf"(?: \?(?P<deferred>[a-z]?)(?:\+(?P<stopped>{tag_values.TIME}))?)?"
-    r"(?P<zone> \*)?(?!\S)"
+    r"(?P<zone> \*)?(?P<drain_waits> !)?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -94,7 +95,7 @@ class DisruptionRecord:
         drained_at: When its drain began.
         postponed: By how many minutes that is later than first recorded, because the hooks could not be called in time.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
-        stays_drained: A person drained it before the action was requested, so it stays drained afterwards.
+        stays_drained: A person asked for a drain before the action, so it stays drained afterwards. That drain may still wait.
         restoring: Its drain is being undone.
         acted_at: When the action was requested. It is written before the request, which is therefore never repeated.
         unknown: The entry of a newer version.
@@ -138,12 +139,13 @@ class DisruptionRecord:
             if self.drained_at
             else "-" * self.restoring,
             "~" * (self.is_provisional and self.drained_at is not None),
-            "!" * self.stays_drained,
+            "!" * self.has_lasting_drain,
             f"+{tag_values.format_start(self.acted_at)}" if self.acted_at else "",
             f" <{self.postponed}" if self.postponed and self.drained_at else "",
             f" ?{_LETTERS[self.deferred]}" if self.deferred else "",
             f"+{tag_values.format_start(self.stopped_at)}" if self.stopped_at else "",
             " *" * self.is_for_zone,
+            " !" * (self.stays_drained and not self.has_lasting_drain),
         )
         return "".join(parts)
 
@@ -156,6 +158,11 @@ class DisruptionRecord:
     def has_no_traffic(self) -> bool:
         """Whether the VM may have been taken out of service."""
         return self.drained_at is not None or self.restoring
+
+    @property
+    def has_lasting_drain(self) -> bool:
+        """Whether the drain that outlasts the action has begun."""
+        return self.stays_drained and self.drained_at is not None
 
     @property
     def is_requested(self) -> bool:
@@ -179,7 +186,12 @@ class DisruptionRecord:
         return self.reason is Reason.ASKED and is_lasting
 
     @property
-    def is_kept_out(self) -> bool:
+    def is_drain_wanted(self) -> bool:
+        """Whether a person has asked for a drain, by this request or an earlier one."""
+        return self.stays_drained or (self.reason is Reason.ASKED and self.action is Action.DRAIN)
+
+    @property
+    def is_wanted_out(self) -> bool:
         """Whether a person wants the VM out of service: by this request, or by an earlier drain that outlasts it."""
         return self.is_by_person or self.stays_drained
 
@@ -213,16 +225,15 @@ class DisruptionRecord:
 
     def for_scale_in(self, instance: Instance) -> DisruptionRecord:
         """Return the record of a scale-in that takes the place of this one. It keeps the drain, and what a person has asked for."""
-        is_drained_by_person = self.action is Action.DRAIN and self.reason is Reason.ASKED
         asked = self.as_requested
         is_unsent = asked.is_command and asked.acted_at is None
         # A stop holds until the VM is seen to run again.
         may_be_off = asked.is_by_person and instance.power_state is not PowerState.RUNNING
-        is_deferred = (is_unsent or may_be_off) and not is_drained_by_person
+        is_deferred = (is_unsent or may_be_off) and asked.action is not Action.DRAIN
         return DisruptionRecord(
             self.key,
             Reason.SCALE_IN,
-            stays_drained=is_drained_by_person or self.stays_drained,
+            stays_drained=asked.is_drain_wanted,
             deferred=asked.action if is_deferred else None,
             stopped_at=asked.acted_at if is_deferred else None,
         ).with_drain_of(self)
@@ -233,8 +244,6 @@ class DisruptionRecord:
         # Unlike a scale-in, it does not wait until Azure shows a stop.
         if asked.is_by_person and asked.is_in_progress(instance, now):
             kept = replace(kept, deferred=asked.action, stopped_at=asked.acted_at)
-        if kept.stays_drained and kept.drained_at is None:
-            kept = replace(kept, stays_drained=False, deferred=Action.DRAIN)
         return replace(kept, reason=Reason.ASKED, restoring=self.restoring, is_for_zone=True)
 
     def draining(self, now: datetime) -> DisruptionRecord:
@@ -254,15 +263,19 @@ class DisruptionRecord:
         )
 
     def undrained(self) -> DisruptionRecord:
-        """Return the record with which a drain is undone, if one has begun."""
-        if self.stays_drained:
-            return self
+        """Return the record with which a drain is undone, unless it is a person's."""
+        return self if self.stays_drained else self.back_in_service()
+
+    def back_in_service(self) -> DisruptionRecord:
+        """Return the record with which any drain is undone. A person's drain then waits for its turn again."""
         return replace(self, drained_at=None, restoring=self.has_no_traffic)
 
     def ended(self) -> DisruptionRecord | None:
         """Return what is left of a record whose reason has ended: nothing, unless traffic must be restored."""
         if self.stays_drained:
-            return DisruptionRecord(self.key, Reason.ASKED, action=Action.DRAIN).with_drain_of(self)
+            return DisruptionRecord(
+                self.key, Reason.ASKED, action=Action.DRAIN, restoring=self.restoring
+            ).with_drain_of(self)
         return (
             DisruptionRecord(self.key, Reason.DRAIN_ENDED, restoring=True)
             if self.has_no_traffic
@@ -335,7 +348,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         drained_at=tag_values.parse_time(entry["drained"]),
         postponed=int(entry["postponed"] or 0),
         is_provisional=bool(entry["provisional"]),
-        stays_drained=bool(entry["stays"]),
+        stays_drained=bool(entry["stays"] or entry["drain_waits"]),
         restoring=bool(entry["restoring"]),
         acted_at=tag_values.parse_time(entry["acted"]),
         is_for_zone=bool(entry["zone"]),
@@ -440,16 +453,9 @@ def _stopped(observed: Observed) -> frozenset[str]:
 
 
 def request(
-    records: Sequence[DisruptionRecord],
-    members: Iterable[Member],
-    action: Action = Action.REPLACE,
-    *,
-    now: datetime | None = None,
+    records: Sequence[DisruptionRecord], members: Iterable[Member], action: Action = Action.REPLACE
 ) -> tuple[DisruptionRecord, ...]:
-    """Add a person's request for an action on VMs. It takes the place of other records, and continues their drains.
-
-    Without ``now``, which callers of 0.2.0 do not pass, a drain that has not begun is dropped.
-    """
+    """Add a person's request for an action on VMs. It takes the place of other records, and continues their drains."""
     found = {record.key: record for record in records}
     for key in map(key_of, members):
         before = found.get(key, DisruptionRecord(key, None, waits=True))
@@ -458,16 +464,12 @@ def request(
             continue
         # What has begun keeps its place in the budget only if it is continued.
         continues = before.action is action and before.acted_at is None
-        if now and before.is_command and before.action is Action.DRAIN:
-            # Only a drain with a start can be kept. The floor is checked before a provisional one begins.
-            before = before.draining(now)
-        was_drained = before.action is Action.DRAIN and before.drained_at is not None
         found[key] = DisruptionRecord(
             key,
             Reason.ASKED,
             waits=before.waits or not continues or before.reason is Reason.SCALE_IN,
             action=action,
-            stays_drained=(was_drained or before.stays_drained) and action is not Action.DRAIN,
+            stays_drained=before.is_drain_wanted and action is not Action.DRAIN,
             restoring=before.restoring,
         ).with_drain_of(before)
     return tuple(found.values())

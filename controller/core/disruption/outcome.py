@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain
-from controller.core.disruption.work import successors
+from controller.core.disruption.work import awaits_drain, successors
 from controller.core.gate import steps
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind
@@ -90,7 +90,8 @@ class Outcomes:
     ) -> None:
         """Keep a VM in service, or put it back. Afterwards it is in ``stage``."""
         if not record.restoring:
-            undone = record.undrained()
+            can_wait = awaits_drain(self.context, one.member, record)
+            undone = record.back_in_service() if can_wait else record.undrained()
             self.add(one, undone, Stage.RESTORING if undone.restoring else stage, waits)
             return
         state = drain.restoring(self.context, one.member)

@@ -31,7 +31,7 @@ def records_before_request(
     """
     key, moment = disruption_records.key_of(member), tag_values.next_minute(context.now)
     found = disruption_records.request(
-        disruption_records.read_records(context.observed), [member], action, now=context.now
+        disruption_records.read_records(context.observed), [member], action
     )
 
     def started(record: DisruptionRecord) -> DisruptionRecord:
@@ -63,5 +63,5 @@ def with_stops(
         replace(record, waits=False, acted_at=tag_values.next_minute(now))
         if record.key in keys
         else record
-        for record in disruption_records.request(found, stopped, Action.STOP, now=now)
+        for record in disruption_records.request(found, stopped, Action.STOP)
     )

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.hung import may_be_due_to_hook
-from controller.core.disruption.work import is_kept_drained, is_only_recorded
+from controller.core.disruption.work import is_kept_drained
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
@@ -247,11 +247,11 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
+    if _surplus(context, pool) or _goes_before(context, member):
+        return None
     others = context.members_of(
         pool, (vm for vm in context.by_phase.active if vm.name in successors)
     )
-    if _surplus(context, pool) or _goes_before(context, member, others):
-        return None
     # A VM whose successor is misplaced keeps its own place, so that successor is the one that is left over.
     kept = [vm for vm in others if vm.name in _weakened_by_successors(context)]
     misplaced = [successors[vm.name] for vm in kept]
@@ -267,17 +267,11 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 
-def _goes_before(context: PlanningContext, member: Member, with_surge: Iterable[Member]) -> bool:
+def _goes_before(context: PlanningContext, member: Member) -> bool:
     """Whether a drained VM or one in doubt needs no successor first. The VMs that have the surge may be kept until it is gone."""
-    if is_kept_drained(context, member):
-        return True
-    if context.health[member.name] is Answer.YES:
-        return False
-    pool, records = context.pools[member.name], context.disruption_records
-    drained = (vm for vm in with_surge if is_kept_drained(context, vm))
-    holds_up_drain = any(is_only_recorded(context, vm, records[vm.name]) for vm in drained)
-    risks_only_skew = _promises(context).survival(pool.name) is None and not context.fleet.quorum
-    return budget_of(context.fleet, pool).missing > 0 or (holds_up_drain and risks_only_skew)
+    is_in_doubt = context.health[member.name] is not Answer.YES
+    may_be_missing = budget_of(context.fleet, context.pools[member.name]).missing > 0
+    return is_kept_drained(context, member) or (is_in_doubt and may_be_missing)
 
 
 def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | None:

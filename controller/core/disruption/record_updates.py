@@ -184,7 +184,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)
-    elif record and record.has_no_traffic:
+    elif record and (record.has_no_traffic or record.stays_drained):
         _end(outcomes, one, record)
     else:
         is_kept = record is not None and _needs_other_template(one, obstacle, record)
@@ -272,7 +272,7 @@ def _put_aside(outcomes: Outcomes, member: Member, record: DisruptionRecord) -> 
     is_off = record.acted_at and member.instance.power_state is not PowerState.RUNNING
     is_taken_out = record.action is Action.DRAIN or (record.is_by_person and is_off)
     is_busy = record.is_in_progress(member.instance, outcomes.context.now)
-    if is_taken_out or record.stays_drained or is_busy or not record.has_no_traffic:
+    if is_taken_out or record.has_lasting_drain or is_busy or not record.has_no_traffic:
         outcomes.disruption_records[member.name] = record
     else:
         one = Candidate(member, Reason.ASKED, "its pool is no longer in the spec", record.action)

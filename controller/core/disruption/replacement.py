@@ -17,11 +17,11 @@ from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
 from controller.core.disruption.remaining_budget import NO_LOCKS
-from controller.core.disruption.work import is_committed, is_under_way, successors
+from controller.core.disruption.work import awaits_drain, is_committed, is_under_way, successors
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.gate.work import has_traffic_yet, ledger_for_work, missing_early
+from controller.core.gate.work import ledger_for_work, missing_early
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason
@@ -176,7 +176,9 @@ class _Advancer:
         if obstacle.reason is not Prevented.AVAILABILITY or self._needed_back:
             return False
         alone = replace(self._proposal(work), reason=Reason.ASKED, action=Action.DRAIN)
-        return has_traffic_yet(self._context, work) and not self.gate.refusal(alone)
+        return awaits_drain(self._context, work.member, work.record) and not self.gate.refusal(
+            alone
+        )
 
     def _begin_drain(self, one: Candidate, record: DisruptionRecord) -> None:
         begun = record.draining(drain_start(self._context, one.member))

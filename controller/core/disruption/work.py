@@ -43,7 +43,7 @@ class Work:
     def can_be_undrained(self) -> bool:
         """Whether the VM is out of service only by a drain that the gate may undo. A change in place never passes the gate."""
         record = self.record
-        is_decided = record.acted_at or record.stays_drained or record.action is Action.UPDATE
+        is_decided = record.acted_at or record.has_lasting_drain or record.action is Action.UPDATE
         return record.has_no_traffic and not is_decided
 
 
@@ -65,10 +65,16 @@ def is_only_recorded(context: PlanningContext, member: Member, record: Disruptio
     return is_unsent and member.name not in _without_traffic(context)
 
 
+def awaits_drain(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether a VM still has its connections, although a person asked for its drain before the present work."""
+    has_traffic = record.drained_at is None or is_only_recorded(context, member, record)
+    return record.stays_drained and has_traffic
+
+
 def is_kept_drained(context: PlanningContext, member: Member) -> bool:
-    """Whether a person's drain precedes the work on a VM. Begun or not, nothing counts on that VM, however long it waits."""
+    """Whether a person's drain has taken a VM out of service. Nothing counts on that VM, however long the work on it waits."""
     record = context.disruption_records.get(member.name)
-    return record is not None and record.stays_drained
+    return record is not None and record.stays_drained and not awaits_drain(context, member, record)
 
 
 @once_per_context

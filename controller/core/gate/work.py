@@ -13,7 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
-from controller.core.disruption.work import is_only_recorded, substitutes_in
+from controller.core.disruption.work import awaits_drain, substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -51,7 +51,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
             for work in marking.select(context).active
             if work.can_be_undrained
             or _is_repeated(context, work)
-            or has_traffic_yet(context, work)
+            or (work.record.drained_at and awaits_drain(context, work.member, work.record))
         },
     }
     ledger = open_ledger(replace(context, serving=serving), draft.active)
@@ -88,11 +88,6 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
             context, find_candidates(context)[name], leaving
         ),
     )
-
-
-def has_traffic_yet(context: PlanningContext, work: Work) -> bool:
-    """Whether a person's drain is only recorded. It cannot be undone once another request follows it, but it can still wait."""
-    return work.record.stays_drained and is_only_recorded(context, work.member, work.record)
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:
@@ -184,7 +179,7 @@ def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str
     record = context.disruption_records.get(member.name)
     if record is None and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
-    if record and record.stays_drained:
+    if record and record.has_lasting_drain:
         return True  # No work on it ends the drain of a person.
     # The work that has the surge must not wait for a VM whose own work waits for it.
     if member.name in _waiting_for_surge(context):

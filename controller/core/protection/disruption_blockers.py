@@ -75,7 +75,7 @@ def _data_disks(context: PlanningContext, member: Member) -> Blocked | None:
 def switched_off(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why a VM is left alone because it is off, or because a person has drained it. Its disks may still be needed."""
     record = context.disruption_records.get(member.name)
-    if record and record.is_kept_out:
+    if record and record.is_wanted_out:
         verb = "stopped" if record.is_by_person and record.action is not Action.DRAIN else "drained"
         return Blocked(Prevented.SWITCHED_OFF, f"a person has {verb} it", member.name)
     is_running = member.instance.power_state is PowerState.RUNNING
@@ -90,7 +90,7 @@ def switched_off(context: PlanningContext, member: Member) -> Blocked | None:
 def is_off_on_purpose(context: PlanningContext, member: Member) -> bool:
     """Whether certainly a person has taken a VM out of service. A VM that is only stopped may have shut itself down."""
     record = context.disruption_records.get(member.name)
-    if record and record.is_kept_out:
-        return record.stays_drained or not record.waits
+    if record and record.is_wanted_out:
+        return record.has_lasting_drain or (record.is_by_person and not record.waits)
     is_deallocated = member.instance.power_state is PowerState.DEALLOCATED
     return is_deallocated and classify(member.instance, context.now) is Phase.STOPPED

@@ -62,7 +62,7 @@ def scale_in_rule(context: PlanningContext) -> OnlyDeallocated | None:
 
 def _for_now(context: PlanningContext, member: Member) -> DeletionBlocker | None:
     record = context.disruption_records.get(member.name)
-    is_asked = record is not None and record.is_kept_out
+    is_asked = record is not None and record.is_wanted_out
     if is_asked or is_off_on_purpose(context, member):
         words = "a person has taken it out of service, and a scale-out would put it back"
         return DeletionBlocker(Prevented.SWITCHED_OFF, words)

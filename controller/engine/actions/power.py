@@ -112,7 +112,7 @@ def _decide(
             else one
             for one in disruption_records.read_records(context.observed)
         )
-        wanted = disruption_records.request(tuple(present), [member], action, now=context.now)
+        wanted = disruption_records.request(tuple(present), [member], action)
         first = "It is drained first, because the spec has drain; --force sends the request at once, --cancel withdraws it."
         return Decision(
             _RECORDED,
@@ -214,14 +214,10 @@ def _afterwards(request: ActionRequest, context: PlanningContext, member: Member
     if _action(request) is Action.DRAIN:
         yield from instance_checks.traffic_warning(context, member)
         yield instance_checks.next_pass(context)
-    if _action(request) is Action.DRAIN or (record and _is_drained_by_person(record)):
+    if _action(request) is Action.DRAIN or (record and record.is_drain_wanted):
         yield f"It stays drained until {suggest('drain --cancel', context.fleet.title, member.name)}."
     elif _action(request) is Action.START and record:
         yield from _restoration(context, record)
-
-
-def _is_drained_by_person(record: DisruptionRecord) -> bool:
-    return record.stays_drained or (record.reason is Reason.ASKED and record.action is Action.DRAIN)
 
 
 def _withdraw(request: ActionRequest, context: PlanningContext, member: Member) -> Decision:

@@ -63,7 +63,7 @@ def _new_tags(
             raise ActionError(
                 f"{member.name} is not replaced, because {why}", hint=instance_checks.DELETE_DISKS
             )
-    wanted = disruption_records.request(present, members, now=context.now)
+    wanted = disruption_records.request(present, members)
     return instance_checks.records_value(context, wanted)
 
 

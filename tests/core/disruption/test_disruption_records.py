@@ -34,6 +34,7 @@ def test_tag_can_be_read_again() -> None:
         DisruptionRecord("61", Reason.SCALE_IN, drained_at=NOW, deferred=Action.REPLACE),
         DisruptionRecord("62", Reason.SCALE_IN, drained_at=NOW, postponed=2, deferred=Action.STOP),
         DisruptionRecord("63", Reason.SCALE_IN, deferred=Action.DEALLOCATE, stopped_at=NOW),
+        DisruptionRecord("64", Reason.ASKED, restoring=True, stays_drained=True, is_for_zone=True),
     )
     assert format_records(records).startswith("41a 57A db-000003:a 58u/r@")
     assert parse_records(format_records(records)) == records

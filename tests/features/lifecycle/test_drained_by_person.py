@@ -224,3 +224,38 @@ def test_voter_in_doubt_keeps_its_zone() -> None:
         web.ask(name)
         web.run(8)
     assert web.kinds(vm(2)) == []
+
+
+@pytest.mark.parametrize("spec", [{"quorum": {}}, {"update": quick(maxSurge=0, maxUnavailable=1)}])
+def test_two_waiting_drains_take_turns(spec: dict[str, Any]) -> None:
+    """Two VMs whose replacement is requested before their drain begins do not wait for each other."""
+    web = Web(drain={"timeoutMinutes": 2}, **spec)
+    web.missing = 1
+    web.ask(vm(1), vm(2), action=Action.DRAIN)
+    web.ask(vm(1), vm(2))
+    web.converge()
+    assert web.vms.keys().isdisjoint({vm(1), vm(2)})
+
+
+def test_waiting_drain_counts_as_serving() -> None:
+    """A scale-in deletes the VM in doubt, because the other serves while its drain and restart wait."""
+    web = _with_waiting_drain(replicas=2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.edit(replicas=1)
+    web.run(20)
+    assert web.vms.keys() == web.serving == {vm(1)}
+
+
+def test_recorded_drain_waits_again() -> None:
+    """If another VM fails just after the commands, a VM counts as ready until that one is back, and is then drained for good."""
+    web = Web(update=quick(), drain={"timeoutMinutes": 2})
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: web.disruption_records[vm(1)].drained_at)
+    web.ask(vm(1), action=Action.RESTART)
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(10)
+    assert (web.kinds(vm(1)), web.last.status.ready) == ([], 2)
+    set_health(web, vm(2), Health.HEALTHY)
+    web.run(30)
+    assert web.kinds(vm(1)) == ["drain", "restart"]

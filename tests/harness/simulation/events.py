@@ -451,7 +451,7 @@ class Events:
         if action is Action.REIMAGE and reimage.obstacle(context, member):
             return False
         asked = disruption_records.request(
-            disruption_records.read_records(context.observed), [member], action, now=context.now
+            disruption_records.read_records(context.observed), [member], action
         )
         self._write(ref, tags.LEAVING, disruption_records.format_records(asked))
         self._world.checker.asked.add((member.name, action))

@@ -237,7 +237,7 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
     return frozenset(
         name
         for name, vm in moment.vms.items()
-        if (name in moment.disruption_records and moment.disruption_records[name].is_kept_out)
+        if (name in moment.disruption_records and moment.disruption_records[name].is_wanted_out)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and (name in kept or moment.at - vm.created_at > _DAY))
     )
