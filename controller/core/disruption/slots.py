@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -9,18 +10,20 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Candidate, Effect
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.placement import spread
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
 from controller.core.stateful import inventory
-from controller.core.stateful.names import bound_zone, slot_of, unusable_zone
+from controller.core.stateful.names import bound_zone, has_surplus_slot, slot_of, unusable_zone
 from controller.core.stateful.reads import slot_to_check
-from controller.spec.values import Action
+from controller.spec.values import Action, WhenUnsatisfiable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.spec.values import Pool
 
 
 def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
@@ -37,16 +40,41 @@ def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
 
 
 def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | None:
-    """Return that the slot of a VM may get no new one: an unmanaged VM has it too, or its disks are in an unusable zone."""
+    """Return that the slot of a VM may get no new one: an unmanaged VM has it too, its disks are in an unusable zone, or no other has room."""
     if one.action is not Action.REPLACE or context.fleet.identity is None:
         return None
     for slot, taken in inventory.taken_by_unmanaged(context):
         if slot == slot_of(context.fleet.ref, one.member.instance):
             return replace(taken, instance=one.member.name)
     zone = bound_zone(context.fleet, one.member.instance)
-    if zone is None or zone in context.topology.eligible:
+    if context.topology.domain_of(one.member) in context.topology.eligible:
         return None
-    return Blocked(Prevented.SLOT, unusable_zone(zone), one.member.name)
+    pool = context.pools[one.member.name]
+    why = (
+        unusable_zone(zone)
+        if zone
+        else context.cached((_why_no_room, pool.name), lambda facts: _why_no_room(facts, pool))
+    )
+    return Blocked(Prevented.SLOT, why, one.member.name) if why else None
+
+
+def _why_no_room(context: PlanningContext, pool: Pool) -> str:
+    """Say which limit of the placement lets no slot move to another domain; empty if none does."""
+    fleet, where, eligible = context.fleet, context.fleet.placement, context.topology.eligible
+    staying = [vm for vm in context.by_phase.active if not has_surplus_slot(fleet, vm.instance)]
+    cap, present = where.cap(fleet.count), context.domains(staying)
+    below_cap = [domain for domain in eligible if cap is None or present[domain] < cap]
+    if eligible and not below_cap:
+        return "its slot must move, but the other zones are at their cap; raise maxPerZone or maxPercentPerZone"
+    layout = context.layout(pool, staying, Counter())
+    leads = (
+        spread.lead(domain, layout.by_domain() + Counter([domain]), layout, where.min_domains)
+        for domain in below_cap
+    )
+    is_strict = where.when_unsatisfiable is WhenUnsatisfiable.BLOCK
+    if is_strict and min(leads, default=0) > where.max_skew:
+        return "its slot must move, but that would exceed maxSkew; lower minDomains, or set whenUnsatisfiable to Relax"
+    return ""
 
 
 def unless_unusable(context: PlanningContext, one: Candidate) -> Candidate:

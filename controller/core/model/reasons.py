@@ -244,7 +244,7 @@ class Prevented(StrEnum):
     CLEANUP = "Cleanup"
     """``goneHooks`` are not done for VMs that are gone."""
     SLOT = "SlotUnusable"
-    """A disk of a slot is missing, failed, in use, or in a zone without new VMs; or an unmanaged VM has the slot."""
+    """A disk of a slot is missing, failed, in use, or in a zone without new VMs; an unmanaged VM has the slot; or it cannot move."""
     IDENTITY = "IdentityMismatch"
     """An edit would separate VMs from their data."""
 

@@ -85,7 +85,7 @@ PREVENTED: Mapping[Prevented, str] = {
     ),
     Prevented.CANNOT_DEALLOCATE: "name the VM in `scaleIn.remove` to delete it",
     Prevented.CLEANUP: "wait for the `goneHooks`; if one keeps failing, see its message",
-    Prevented.SLOT: "restore, detach or move the disk that the message names, or free the slot",
+    Prevented.SLOT: "restore, detach or move the disk that the message names, free the slot, or relax the placement",
     Prevented.IDENTITY: "undo the edit, or first scale the fleet to 0 with the earlier spec",
     Prevented.NO_CONSENT: "ask the owner of the old set to add the tag that the message names",
     Prevented.OLD_SET: "change the old set as the message says, or remove `migrateFrom`",

@@ -505,3 +505,19 @@ def test_surplus_slot_needs_no_successor() -> None:
     web.one_pass()
     web.until(lambda: web.stalled or web.last.converged)
     assert (web.stalled, web.names("delete")) == (None, [surplus.name])
+
+
+@pytest.mark.parametrize(
+    "limit", [{"maxPerZone": 1}, {"minDomains": 3, "whenUnsatisfiable": "Block"}]
+)
+def test_slot_needs_room_in_another_zone(limit: dict[str, Any]) -> None:
+    """The VM in a zone that is given up stays until the placement allows its successor elsewhere."""
+    zones = {"zones": ["1", "2", "3"]}
+    web = SlotFleet(placement=zones | limit)
+    zone = lose(web, otherZone="Snapshot")
+    web.run(20)
+    assert (web.stalled, web.names("delete")) == ("SlotUnusable", [])
+    assert next(iter(limit)) in web.said
+    web.edit(placement=zones)
+    web.converge()
+    assert (len(web.serving), web.zones[zone]) == (3, 0)
