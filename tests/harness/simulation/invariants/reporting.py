@@ -15,7 +15,7 @@ from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
-from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, POOL, REPLACES
+from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, POOL, REPLACES, SUBSTITUTE_FOR
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
@@ -241,7 +241,9 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
 
 def _substitutes(vms: list[Member]) -> Counter[str]:
     """Count by pool the VMs for which another VM of the pool was created. One of the two goes without an approval."""
-    named = {(vm.pool, vm.instance.tags.get(REPLACES)) for vm in vms}
+    named = {
+        (vm.pool, vm.instance.tags.get(tag)) for vm in vms for tag in (REPLACES, SUBSTITUTE_FOR)
+    }
     return Counter(vm.pool or "" for vm in vms if (vm.pool, vm.name) in named)
 
 
