@@ -65,3 +65,13 @@ def with_stops(
         else record
         for record in disruption_records.request(found, stopped, Action.STOP)
     )
+
+
+def overwritten_stop(
+    member: Member, record: DisruptionRecord, now: datetime
+) -> DisruptionRecord | None:
+    """Return the stop that an unsent request for a stopped VM may have overwritten. A drain overwrites none."""
+    is_unsent = record.is_command and record.acted_at is None and record.action is not Action.DRAIN
+    if not (is_unsent and stopped_among([member])):
+        return None
+    return with_stops([record], [member], now)[0]

@@ -145,6 +145,8 @@ def _records_now(
     A drain keeps a person's stop, so that repair does not start the VM later.
     """
     record = instance_checks.find_request(context, member)
+    if record:
+        record = power.overwritten_stop(member, record, context.now) or record
     if (
         action is not Action.DRAIN
         or record is None
@@ -238,6 +240,9 @@ def _withdraw(request: ActionRequest, context: PlanningContext, member: Member) 
             hint=f"to undo it, run {suggest('start', context.fleet.title, member.name)}"
             * record.is_by_person,
         )
+    if stop := power.overwritten_stop(member, record, context.now):
+        note = f"It stays off until {suggest('start', context.fleet.title, member.name)}."
+        return Decision(_WITHDRAWN, with_record(context, member, stop), (note,))
     return Decision(
         _WITHDRAWN,
         with_record(context, member, record.ended()),

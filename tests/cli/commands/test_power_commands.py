@@ -254,6 +254,17 @@ def test_stop_outlasts_a_drain(shell: Shell) -> None:
     assert shell.run("start", "web/web-000001", "--dry-run").code == 0
 
 
+def test_stop_outlasts_overridden_requests(shell: Shell) -> None:
+    """A stopped VM stays off if a drain takes the place of its replacement, and is then cancelled."""
+    fleet = RunningFleet.create(shell, "repair: {graceMinutes: 1}")
+    shell.run("stop", "web/web-000001")
+    fleet.reconcile()
+    for command in (["replace"], ["drain"], ["drain", "--cancel"]):
+        assert shell.run(*command, "web/web-000001").code == 0
+    fleet.reconcile()
+    assert fleet.work() == [("web-000001", "Stop", "Resting")]
+
+
 def test_start_withdraws_a_stop_that_waits(shell: Shell) -> None:
     """A VM that is started while its stop waits for the drain keeps running."""
     fleet = RunningFleet.create(shell, "drain: {timeoutMinutes: 1}")

@@ -521,3 +521,15 @@ def test_slot_needs_room_in_another_zone(limit: dict[str, Any]) -> None:
     web.edit(placement=zones)
     web.converge()
     assert (len(web.serving), web.zones[zone]) == (3, 0)
+
+
+def test_stop_outlasts_a_cancelled_restart() -> None:
+    """A stopped VM stays off if a restart, which was only recorded, is withdrawn."""
+    web = SlotFleet(repair={"graceMinutes": 1})
+    web.ask(vm(1), action=Action.STOP)
+    web.run(10)
+    web.ask(vm(1), action=Action.RESTART)
+    change = command(web, ActionName.RESTART, instance=vm(1), cancel=True)
+    web.run(30)
+    assert web.names("start") == []
+    assert "stays off until" in change.notes[0]
