@@ -10,7 +10,6 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.candidate import Candidate, Effect
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
-from controller.core.placement import spread
 from controller.core.protection import disruption_blockers
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.context.planning_context import PlanningContext
-    from controller.spec.values import Pool
 
 
 def find_in_lost_zones(context: PlanningContext) -> Iterator[Candidate]:
@@ -46,34 +44,35 @@ def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | 
     for slot, taken in inventory.taken_by_unmanaged(context):
         if slot == slot_of(context.fleet.ref, one.member.instance):
             return replace(taken, instance=one.member.name)
-    zone = bound_zone(context.fleet, one.member.instance)
     if context.topology.domain_of(one.member) in context.topology.eligible:
         return None
-    pool = context.pools[one.member.name]
-    why = (
-        unusable_zone(zone)
-        if zone
-        else context.cached((_why_no_room, pool.name), lambda facts: _why_no_room(facts, pool))
-    )
+    if zone := bound_zone(context.fleet, one.member.instance):
+        return Blocked(Prevented.SLOT, unusable_zone(zone), one.member.name)
+    # A VM that is down is no loss, and its slot may get what room there is.
+    is_down = context.health[one.member.name] is Answer.NO
+    why = "" if is_down else _why_no_room(context)
     return Blocked(Prevented.SLOT, why, one.member.name) if why else None
 
 
-def _why_no_room(context: PlanningContext, pool: Pool) -> str:
-    """Say which limit of the placement lets no slot move to another domain; empty if none does."""
+@once_per_context
+def _why_no_room(context: PlanningContext) -> str:
+    """Say which limit keeps the eligible domains from holding all slots; empty if none does."""
     fleet, where, eligible = context.fleet, context.fleet.placement, context.topology.eligible
-    staying = [vm for vm in context.by_phase.active if not has_surplus_slot(fleet, vm.instance)]
-    cap, present = where.cap(fleet.count), context.domains(staying)
-    below_cap = [domain for domain in eligible if cap is None or present[domain] < cap]
-    if eligible and not below_cap:
-        return "its slot must move, but the other zones are at their cap; raise maxPerZone or maxPercentPerZone"
-    layout = context.layout(pool, staying, Counter())
-    leads = (
-        spread.lead(domain, layout.by_domain() + Counter([domain]), layout, where.min_domains)
-        for domain in below_cap
+    needed = Counter({pool.name: pool.count for pool in fleet.pools})
+    needed.update(
+        context.pools[vm.name].name
+        for vm in context.by_phase.active
+        if has_surplus_slot(fleet, vm.instance) and context.topology.domain_of(vm) in eligible
+        if disruption_blockers.protection(context, vm, Action.REPLACE)
     )
+    cap, too_few = where.cap(fleet.count), "the other zones have no room for all slots"
+    if cap is not None and needed.total() > cap * len(eligible):
+        return f"{too_few}; raise maxPerZone or maxPercentPerZone"
+    # With fewer domains than ``minDomains``, the skew is measured against an empty one.
     is_strict = where.when_unsatisfiable is WhenUnsatisfiable.BLOCK
-    if is_strict and min(leads, default=0) > where.max_skew:
-        return "its slot must move, but that would exceed maxSkew; lower minDomains, or set whenUnsatisfiable to Relax"
+    within_skew = sum(where.max_skew * where.weights.get(domain, 1) for domain in eligible)
+    if is_strict and len(eligible) < where.min_domains and max(needed.values()) > within_skew:
+        return f"{too_few} within maxSkew; lower minDomains"
     return ""
 
 

@@ -508,19 +508,29 @@ def test_surplus_slot_needs_no_successor() -> None:
 
 
 @pytest.mark.parametrize(
-    "limit", [{"maxPerZone": 1}, {"minDomains": 3, "whenUnsatisfiable": "Block"}]
+    "limit", [{"maxPerZone": 2}, {"minDomains": 3, "maxSkew": 2, "whenUnsatisfiable": "Block"}]
 )
 def test_slot_needs_room_in_another_zone(limit: dict[str, Any]) -> None:
-    """The VM in a zone that is given up stays until the placement allows its successor elsewhere."""
+    """The two VMs of a zone that is given up stay until the placement allows both successors elsewhere."""
     zones = {"zones": ["1", "2", "3"]}
-    web = SlotFleet(placement=zones | limit)
+    web = SlotFleet(replicas=5, placement=zones | limit, update=quick(maxUnavailable=2))
     zone = lose(web, otherZone="Snapshot")
     web.run(20)
     assert (web.stalled, web.names("delete")) == ("SlotUnusable", [])
     assert next(iter(limit)) in web.said
     web.edit(placement=zones)
     web.converge()
-    assert (len(web.serving), web.zones[zone]) == (3, 0)
+    assert (len(web.serving), web.zones[zone]) == (5, 0)
+
+
+def test_held_surplus_slot_takes_room() -> None:
+    """A slot does not leave a zone that is given up for the place of a surplus VM that is held."""
+    web = SlotFleet(placement={"zones": ["1", "2", "3"], "maxPerZone": 1})
+    web.hold(web.slots["3"].name)
+    web.edit(replicas=2)
+    lose(web, otherZone="Snapshot")
+    web.run(20)
+    assert web.names("delete") == []
 
 
 def test_stop_outlasts_a_cancelled_restart() -> None:

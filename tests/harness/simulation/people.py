@@ -249,7 +249,9 @@ class People:
     def _allow_zones_of_slots(self, ref: ScaleSetRef) -> None:
         """Exclude or give up no zone any longer, if the fleet reports that a slot can get no VM."""
         world, desired = self._world, self._world.desired[ref.name]
-        if self._waiting(ref, Prevented.SLOT) and (desired.traits.excluded or desired.lost_zone):
+        lacks_domain = desired.lost_zone and desired.traits.min_domains == 3
+        reasons = (Prevented.SLOT, Prevented.SPREAD) if lacks_domain else (Prevented.SLOT,)
+        if self._waiting(ref, *reasons) and (desired.traits.excluded or desired.lost_zone):
             traits = desired.traits.without(["excluded"])
             world.actors.commit_spec(replace(desired, traits=traits, lost_zone=""))
 
