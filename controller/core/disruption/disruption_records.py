@@ -161,7 +161,7 @@ class DisruptionRecord:
 
     @property
     def has_lasting_drain(self) -> bool:
-        """Whether the drain that outlasts the action has begun."""
+        """Whether a start is recorded for the drain that outlasts the action, if only a provisional one."""
         return self.stays_drained and self.drained_at is not None
 
     @property
@@ -262,12 +262,10 @@ class DisruptionRecord:
             is_provisional=before.is_provisional,
         )
 
-    def undrained(self) -> DisruptionRecord:
-        """Return the record with which a drain is undone, unless it is a person's."""
-        return self if self.stays_drained else self.back_in_service()
-
-    def back_in_service(self) -> DisruptionRecord:
-        """Return the record with which any drain is undone. A person's drain then waits for its turn again."""
+    def undrained(self, *, also_of_person: bool = False) -> DisruptionRecord:
+        """Return the record with which a drain is undone, if one has begun. That of a person then waits for its turn again."""
+        if self.stays_drained and not also_of_person:
+            return self
         return replace(self, drained_at=None, restoring=self.has_no_traffic)
 
     def ended(self) -> DisruptionRecord | None:

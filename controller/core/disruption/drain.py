@@ -82,6 +82,12 @@ def is_out_of_service(context: PlanningContext, member: Member) -> bool:
     return pools.has_any and not (pools.to_change or pools.unread or pools.refused)
 
 
+def is_traffic_known(context: PlanningContext, member: Member) -> bool:
+    """Whether all backend pools of a VM were read. One that was not may have stopped its connections."""
+    pools = map(context.observed.backend_pools.get, _possible_pools(context, member))
+    return all(pool is not None and not pool.error for pool in pools)
+
+
 def draining(
     context: PlanningContext, one: Candidate, record: DisruptionRecord
 ) -> tuple[DisruptionRecord, DrainState]:

@@ -36,7 +36,7 @@ from controller.core.scaling.substitutes import is_shrinking
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterator
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -99,6 +99,18 @@ def select(context: PlanningContext) -> Selection:
         else:
             found.new.append(one)
     return found
+
+
+def drains_before_requests(context: PlanningContext) -> Iterator[Work]:
+    """Yield the waiting requests that follow a person's drain which is not carried out yet. They do not hold it up."""
+    selection = select(context)
+    for one, _ in selection.pending if context.observed.locks is not None else ():
+        record = present_records(context).get(one.member.name)
+        if record is None or not record.stays_drained or record.acted_at:
+            continue
+        is_due = record.is_provisional if record.drained_at else not record.restoring
+        if is_due and record.reason is Reason.ASKED:
+            yield Work(one, replace(record, waits=True))
 
 
 def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:

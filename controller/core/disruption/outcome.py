@@ -90,8 +90,9 @@ class Outcomes:
     ) -> None:
         """Keep a VM in service, or put it back. Afterwards it is in ``stage``."""
         if not record.restoring:
-            can_wait = awaits_drain(self.context, one.member, record)
-            undone = record.back_in_service() if can_wait else record.undrained()
+            has_traffic = awaits_drain(self.context, one.member, record)
+            is_sure = has_traffic and drain.is_traffic_known(self.context, one.member)
+            undone = record.undrained(also_of_person=is_sure)
             self.add(one, undone, Stage.RESTORING if undone.restoring else stage, waits)
             return
         state = drain.restoring(self.context, one.member)

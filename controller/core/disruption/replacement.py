@@ -48,7 +48,7 @@ def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
     """Decide about each VM whose record was observed."""
     works = [
         work
-        for work in marking.select(context).active
+        for work in (*marking.select(context).active, *marking.drains_before_requests(context))
         if work.member.name not in draft.admitted
         or outlives_deletion(context, draft, work.candidate)
     ]
@@ -67,7 +67,8 @@ def _rank(context: PlanningContext, work: Work) -> tuple[bool, ...]:
     is_lost = work.candidate.is_imminent and not is_out
     record = work.record
     is_not_back = record.restoring and work.member.name in without_traffic(context.observed)
-    return not is_out, not is_lost, not is_not_back, not is_committed(record), not record.restoring
+    is_recorded = is_committed(record) or (record.has_lasting_drain and record.is_provisional)
+    return not is_out, not is_lost, not is_not_back, not is_recorded, not record.restoring
 
 
 def outlives_deletion(context: PlanningContext, draft: PlanDraft, candidate: Candidate) -> bool:
@@ -134,6 +135,8 @@ class _Advancer:
             outcomes.add(
                 one, record, Stage.DRAINING if record.drained_at else Stage.MARKED, NO_LOCKS
             )
+        elif record.waits:
+            self._drain_ahead(work)
         elif record.action is Action.UPDATE:
             self._update(replace(work, record=record))
         elif record.acted_at is not None:
@@ -155,30 +158,46 @@ class _Advancer:
         """Let a VM serve. One that is about to be evicted is drained nevertheless, unless no other would be left."""
         context, one = self._context, work.candidate
         is_lost = one.is_imminent and one.effect is Effect.NONE
-        is_drained = self._may_drain_ahead(work, obstacle) or (
+        is_drained = self._may_drain_ahead(work) or (
             is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)
         )
-        if is_drained or record.has_no_traffic:
+        is_left = _is_left_to_other_process(context, record, obstacle)
+        if is_drained and not is_left:
+            self._drain_only(one, record, obstacle)
+            return
+        if record.has_no_traffic:
             self._outcomes.count_as_drained(one, self.gate)
-        if _is_left_to_other_process(context, record, obstacle):
+        if is_left:
             self._outcomes.add(one, record, Stage.DRAINING, obstacle)
-        elif not is_drained:
+        else:
             self._outcomes.restore(one, record, Stage.MARKED, obstacle)
-        elif record.drained_at is None:
+
+    def _drain_ahead(self, work: Work) -> None:
+        """Advance only the drain of a VM whose request waits for its turn."""
+        if self._may_drain_ahead(work):
+            self._drain_only(work.candidate, work.record, None)
+        elif work.record.has_no_traffic:
+            self._outcomes.count_as_drained(work.candidate, self.gate)
+
+    def _may_drain_ahead(self, work: Work) -> bool:
+        """Whether a person's drain goes on, although the request that followed it has to wait. A drain awaits no successor."""
+        context, member, record = self._context, work.member, work.record
+        if not awaits_drain(context, member, record):
+            return record.stays_drained and record.is_provisional
+        alone = replace(self._proposal(work), reason=Reason.ASKED, action=Action.DRAIN)
+        return not (self._needed_back or self.gate.refusal(alone))
+
+    def _drain_only(
+        self, one: Candidate, record: DisruptionRecord, obstacle: Blocked | None
+    ) -> None:
+        """Take the next step of a drain, after which the work waits for an obstacle."""
+        self._outcomes.count_as_drained(one, self.gate)
+        if record.drained_at is None:
             self._begin_drain(one, record)
         else:
-            record, state = drain.draining(context, one, record)
+            record, state = drain.draining(self._context, one, record)
             self._outcomes.carry_out(one, state)
             self._outcomes.add(one, record, Stage.DRAINING, state.waits or obstacle)
-
-    def _may_drain_ahead(self, work: Work, obstacle: Blocked) -> bool:
-        """Whether the floor allows a person's drain, though not the request that followed it. A drain awaits no successor."""
-        if obstacle.reason is not Prevented.AVAILABILITY or self._needed_back:
-            return False
-        alone = replace(self._proposal(work), reason=Reason.ASKED, action=Action.DRAIN)
-        return awaits_drain(self._context, work.member, work.record) and not self.gate.refusal(
-            alone
-        )
 
     def _begin_drain(self, one: Candidate, record: DisruptionRecord) -> None:
         begun = record.draining(drain_start(self._context, one.member))

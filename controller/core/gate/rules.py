@@ -253,7 +253,7 @@ def _has_successor(ledger: Ledger, proposal: Proposal) -> Blocked | None:
 
 def _successor_fits(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """A VM that works goes before its successor exists only if quota, sizes and subnets let that one be created."""
-    return ledger.try_successor(proposal.member.name, ledger.leaving)
+    return ledger.try_successor(proposal.member.name, ledger.leaving) if proposal.deletes else None
 
 
 def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:

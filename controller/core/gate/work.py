@@ -48,7 +48,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
         **{name: Answer.NO for name, record in records.items() if record.has_no_traffic},
         **{
             work.member.name: context.health[work.member.name]
-            for work in marking.select(context).active
+            for work in (*marking.select(context).active, *marking.drains_before_requests(context))
             if work.can_be_undrained
             or _is_repeated(context, work)
             or (work.record.drained_at and awaits_drain(context, work.member, work.record))
@@ -179,7 +179,7 @@ def _is_lasting(context: PlanningContext, member: Member, uncreated: Counter[str
     record = context.disruption_records.get(member.name)
     if record is None and member.name in without_traffic(context.observed):
         return True  # Somebody else has taken it out of its backend pool.
-    if record and record.has_lasting_drain:
+    if record and record.stays_drained and record.has_no_traffic:
         return True  # No work on it ends the drain of a person.
     # The work that has the surge must not wait for a VM whose own work waits for it.
     if member.name in _waiting_for_surge(context):

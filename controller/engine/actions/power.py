@@ -144,14 +144,10 @@ def _records_now(
 
     A drain keeps a person's stop, so that repair does not start the VM later.
     """
-    record = instance_checks.find_request(context, member)
+    record = instance_checks.find_request(context, member) if action is Action.DRAIN else None
     if record:
         record = power.overwritten_stop(member, record, context.now) or record
-    if (
-        action is not Action.DRAIN
-        or record is None
-        or not (record.is_by_person and record.acted_at)
-    ):
+    if not (record and record.is_by_person and record.acted_at):
         return power.records_before_request(context, member, action)
     drained = replace(record.draining(context.now), stays_drained=True)
     return tuple(

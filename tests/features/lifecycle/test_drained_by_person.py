@@ -7,10 +7,13 @@ from typing import Any
 
 import pytest
 
+from controller.core.disruption.disruption_records import format_records
 from controller.core.disruption.power import records_before_request
+from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import Health, Priority
+from providers.errors import Transient
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, vm
@@ -249,13 +252,75 @@ def test_waiting_drain_counts_as_serving() -> None:
 def test_recorded_drain_waits_again() -> None:
     """If another VM fails just after the commands, a VM counts as ready until that one is back, and is then drained for good."""
     web = Web(update=quick(), drain={"timeoutMinutes": 2})
-    web.missing = 1
-    web.ask(vm(1), action=Action.DRAIN)
-    web.until(lambda: web.disruption_records[vm(1)].drained_at)
-    web.ask(vm(1), action=Action.RESTART)
+    _drain_then(web, Action.RESTART)
     set_health(web, vm(2), Health.UNHEALTHY)
     web.run(10)
     assert (web.kinds(vm(1)), web.last.status.ready) == ([], 2)
     set_health(web, vm(2), Health.HEALTHY)
     web.run(30)
     assert web.kinds(vm(1)) == ["drain", "restart"]
+
+
+def _drain_then(web: Web, action: Action) -> None:
+    """Record the drain of the first VM as the command does, and add a request before any pass."""
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    records = records_before_request(context, context.observed.owned[0], Action.DRAIN)
+    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, format_records(records)))
+    web.ask(vm(1), action=action)
+    web.missing = 1
+
+
+def test_blocked_request_stops_no_drain() -> None:
+    """A VM is drained although the replacement that was requested next is suspended, and a scale-in then takes that VM."""
+    suspension = {"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}
+    web = Web(drain={"timeoutMinutes": 2})
+    web.edit(suspend=[suspension])
+    _drain_then(web, Action.REPLACE)
+    web.run(10)
+    assert web.kinds(vm(1)) == ["drain"]
+    web.edit(replicas=2)
+    web.run(10)
+    assert web.vms.keys() == {vm(2), vm(3)}
+
+
+def test_waiting_drain_undoes_no_other() -> None:
+    """The drain of a replaced VM is not begun again because that of another VM has to wait."""
+    web = Web(update=quick(), drain={"timeoutMinutes": 10})
+    web.ask(vm(2))
+    web.run(8)
+    start = web.disruption_records[vm(2)].drained_at
+    _drain_then(web, Action.RESTART)
+    web.run(4)
+    assert web.disruption_records[vm(2)].drained_at == start
+
+
+def test_unread_pool_undoes_no_drain(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A VM that has just lost its connections stays drained if its backend pool cannot be read while another VM is down."""
+    web = Web(drain={"timeoutMinutes": 2})
+    web.lock(vm(1))
+    _drain_then(web, Action.REPLACE)
+    web.until(lambda: web.sent("drain"))
+    set_health(web, vm(2), Health.UNHEALTHY)
+
+    def fail(*_: object, **__: object) -> None:
+        raise Transient("InternalServerError", "try again")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(web.region, "traffic", fail)
+        web.one_pass()
+    web.run(5)
+    assert web.kinds(vm(1)) == ["drain"]
+
+
+def test_recorded_drain_keeps_its_turn() -> None:
+    """A drain before a waiting request and that of a rollout do not undo each other if the floor allows only one."""
+    web = Web(update=quick(steps=[]), drain={"timeoutMinutes": 2})
+    web.ask(vm(3))
+    web.run(2)
+    _drain_then(web, Action.REPLACE)
+    set_health(web, vm(3), Health.UNHEALTHY)
+    web.hold(vm(3))
+    web.edit(NEW)
+    web.run(15)
+    assert web.kinds(vm(1))[:1] == ["drain"]
