@@ -15,6 +15,7 @@ from controller.spec.values import Action
 from providers.base import Health, Priority
 from providers.errors import Transient
 from providers.simulated.world.scenario import BadTemplate
+from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.tangled_fleet import set_health
@@ -295,20 +296,14 @@ def test_waiting_drain_undoes_no_other() -> None:
     assert web.disruption_records[vm(2)].drained_at == start
 
 
-def test_unread_pool_undoes_no_drain(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unread_pool_undoes_no_drain() -> None:
     """A VM that has just lost its connections stays drained if its backend pool cannot be read while another VM is down."""
     web = Web(drain={"timeoutMinutes": 2})
     web.lock(vm(1))
     _drain_then(web, Action.REPLACE)
     web.until(lambda: web.sent("drain"))
     set_health(web, vm(2), Health.UNHEALTHY)
-
-    def fail(*_: object, **__: object) -> None:
-        raise Transient("InternalServerError", "try again")
-
-    with monkeypatch.context() as patch:
-        patch.setattr(web.region, "traffic", fail)
-        web.one_pass()
+    web.provider = FailingPool(web.provider, on_reading=Transient("Busy", "try again"))
     web.run(5)
     assert web.kinds(vm(1)) == ["drain"]
 

@@ -464,7 +464,7 @@ def test_lost_drain_of_an_untagged_vm() -> None:
 
 
 @dataclass(eq=False)
-class _FailingPool(Middleware):
+class FailingPool(Middleware):
     """Fails reads or changes of backend pools once each. ``failed`` are the changes."""
 
     on_reading: ProviderError | None = None
@@ -488,7 +488,7 @@ def test_lost_drain_outlasts_a_failed_read() -> None:
     """Lost tags are not written again before the backend pool has shown which VMs are drained."""
     web = drained_without_tags()
     web.edit(replicas=4)
-    web.provider = _FailingPool(web.provider, on_reading=Transient("Busy", "try again"))
+    web.provider = FailingPool(web.provider, on_reading=Transient("Busy", "try again"))
     web.run(5)
     assert vm(3) in web.serving
 
@@ -534,7 +534,7 @@ def _with_removed_pool() -> RunningFleet:
 
 
 def _run_with_unreadable_pool(web: RunningFleet) -> None:
-    web.provider = pool = _FailingPool(web.provider)
+    web.provider = pool = FailingPool(web.provider)
     for _ in range(5):
         pool.on_reading = Transient("ServerError", "")
         web.skip(1)
@@ -563,7 +563,7 @@ def test_removed_pool_gets_its_traffic_back() -> None:
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
-    web.provider = pool = _FailingPool(web.provider, on_changing=OutcomeUnknown("Timeout", ""))
+    web.provider = pool = FailingPool(web.provider, on_changing=OutcomeUnknown("Timeout", ""))
     web.edit(replicas=2)
     web.until(lambda: pool.failed)
     web.edit(replicas=3)
@@ -578,7 +578,7 @@ def test_slot_gets_connections_after_a_refusal() -> None:
     web = SlotFleet(drain={"timeoutMinutes": 1})
     web.ask(web.slots["2"].name)
     web.until(lambda: web.sent("delete"))
-    web.provider = pool = _FailingPool(web.provider, on_changing=Forbidden("NoRole", ""))
+    web.provider = pool = FailingPool(web.provider, on_changing=Forbidden("NoRole", ""))
     web.until(lambda: pool.failed)
     assert web.sent("create")
     web.converge()
