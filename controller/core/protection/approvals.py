@@ -38,7 +38,7 @@ from controller.core.protection.requested_removal import (
     size_before,
     unused_successors,
 )
-from controller.spec.values import Direction
+from controller.spec.values import Action, Direction
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -124,7 +124,7 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
     in_time = {
         name
         for name, record in context.disruption_records.items()
-        if record.key in entries
+        if record.key in entries and record.action is Action.DRAIN
         if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
     }
     return in_time & {

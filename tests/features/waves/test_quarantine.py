@@ -268,6 +268,14 @@ def _adopt_during_drain(answer: HookResult) -> RunningFleet:
     return web
 
 
+def test_replacement_ends_the_excuse() -> None:
+    """The approval is asked for at once if a replacement takes the place of the quarantine."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.ask(*web.disruption_records)
+    web.one_pass()
+    assert web.stalled == "ApprovalNeeded"
+
+
 def test_quarantine_makes_room_for_an_adoption() -> None:
     """The fleet is never stalled for an approval that the quarantine makes needless."""
     web = _adopt_during_drain(HookResult.DONE)
