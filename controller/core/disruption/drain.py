@@ -125,6 +125,13 @@ def draining(
     return replace(record, is_provisional=False) if is_known else record, state
 
 
+def is_unfinished(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
+    """Whether a recorded drain still has connections to stop, or hooks to call before its deadline."""
+    _, state = draining(context, one, replace(record, action=Action.DRAIN))
+    awaits_hooks = state.calls and state.waits and state.waits.until
+    return bool(record.is_provisional or state.stops or awaits_hooks)
+
+
 def started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
     """Return the record of a drain whose time begins now. Its hooks may have been called before a crash, so it keeps its id."""
     first, start = record.first_drained_at, tag_values.next_minute(context.now)

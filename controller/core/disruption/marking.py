@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption import promised_places, turns
+from controller.core.disruption import drain, promised_places, turns
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.causes import URGENCY, find_candidates
@@ -108,7 +108,9 @@ def drains_before_requests(context: PlanningContext) -> Iterator[Work]:
         record = present_records(context).get(one.member.name)
         if record is None or not record.stays_drained or record.acted_at:
             continue
-        is_due = record.is_provisional if record.drained_at else not record.restoring
+        is_due = (
+            drain.is_unfinished(context, one, record) if record.drained_at else not record.restoring
+        )
         if is_due and record.reason is Reason.ASKED:
             yield Work(one, replace(record, waits=True))
 

@@ -101,10 +101,11 @@ def maybe_drained(fleet: Fleet, observed: Observed) -> frozenset[str]:
 def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     """Return the backend pools to read: all that are in use, if a VM is or may be drained."""
     found = disruption_records.read_records(observed)
-    is_drained = any(record.has_no_traffic for record in found) or lost_requests(observed)
+    has_drain = any(record.has_no_traffic or record.is_drain_wanted for record in found)
+    is_drained = has_drain or lost_requests(observed)
     may_be_drained = is_drained or read_pace(observed).undrained or has_lost_tags(observed)
-    # A scale-in must know which VMs get no connections before it chooses others.
-    may_begin = len(observed.owned) > fleet.count or any(not record.waits for record in found)
+    # A scale-in or a request must know which VMs get no connections, also while it waits for them.
+    may_begin = len(observed.owned) > fleet.count or found
     # A command drains a VM also if the spec has no ``drain``.
     if not (may_be_drained or (fleet.drain and may_begin)):
         return ()

@@ -183,7 +183,7 @@ class _Advancer:
         """Whether a person's drain goes on, although the request that followed it has to wait. A drain awaits no successor."""
         context, member, record = self._context, work.member, work.record
         if not awaits_drain(context, member, record):
-            return record.stays_drained and record.is_provisional
+            return record.stays_drained and drain.is_unfinished(context, work.candidate, record)
         alone = replace(self._proposal(work), reason=Reason.ASKED, action=Action.DRAIN)
         return not (self._needed_back or self.gate.refusal(alone))
 

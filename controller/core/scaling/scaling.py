@@ -437,6 +437,7 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         unanswered=_requested_before(context),
         ranks=current.ranks,
         drained=context.marked_for_scale_in,
+        to_drain={name for name, one in context.disruption_records.items() if one.is_drain_wanted},
         restarted={
             vm.name: vm for vm in context.members_of(pool, kept_promises.being_restarted(context))
         },

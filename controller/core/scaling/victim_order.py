@@ -47,6 +47,8 @@ class Tier(IntEnum):
 class Quality(IntEnum):
     """Groups of VMs in one domain that are deleted one after the other."""
 
+    TO_DRAIN = -1
+    """A person has asked for its drain."""
     DEGRADED = 0
     """Its last operation or an extension failed, under HealthFirst."""
     OUTDATED = 1
@@ -71,6 +73,7 @@ class VictimSelection:
         drained: VMs that are being drained for a scale-in.
         restarted: VMs that are not among the members, because a substitute stands in during their restart.
         doubles: Members that were created for a place which another one has.
+        to_drain: VMs that a person wants drained.
         ranks: The ranks found so far, by VM name.
     """
 
@@ -85,6 +88,7 @@ class VictimSelection:
     drained: Collection[str] = ()
     restarted: Mapping[str, Member] = field(default_factory=dict)
     doubles: Collection[str] = field(default=(), kw_only=True)
+    to_drain: Collection[str] = field(default=(), kw_only=True)
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -164,6 +168,8 @@ def is_current(selection: VictimSelection, member: Member) -> bool:
 
 def quality_of(selection: VictimSelection, member: Member) -> Quality:
     """Return what is wrong with a VM, apart from its place."""
+    if member.name in selection.to_drain:
+        return Quality.TO_DRAIN
     phase = classify(member.instance, selection.now)
     if phase is Phase.DEGRADED and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
         return Quality.DEGRADED

@@ -30,6 +30,7 @@ _TIERS: Mapping[int, str] = {
     Tier.DRAINED: "the scale-in chose it earlier, and it was taken out of service",
 }
 _DEFECTS = {
+    Quality.TO_DRAIN: "is to be drained, as a person has asked",
     Quality.DEGRADED: "is degraded: its last operation or an extension failed",
     Quality.OUTDATED: "has an outdated template",
     Quality.CREATING: "is still being created",

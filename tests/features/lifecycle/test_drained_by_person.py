@@ -14,6 +14,7 @@ from controller.core.plan import observe_context
 from controller.spec.values import Action
 from providers.base import Health, Priority
 from providers.errors import Transient
+from providers.simulated.world import backend_pools
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
 from tests.features.lifecycle.test_promises import Web
@@ -319,3 +320,36 @@ def test_recorded_drain_keeps_its_turn() -> None:
     web.edit(NEW)
     web.run(15)
     assert web.kinds(vm(1))[:1] == ["drain"]
+
+
+def test_forced_drain_outlasts_a_request() -> None:
+    """A drain that is forced past the floor stops the connections, although a lock keeps the next request waiting."""
+    web = Web(drain={"timeoutMinutes": 2})
+    web.lock(vm(1))
+    set_health(web, vm(2), Health.UNHEALTHY)
+    _drain_then(web, Action.REPLACE)
+    web.missing = 2
+    web.run(5)
+    assert web.kinds(vm(1)) == ["drain"]
+
+
+def test_scale_in_prefers_a_waiting_drain() -> None:
+    """Of two VMs that serve, a scale-in keeps the one that nobody wants drained."""
+    web = _with_waiting_drain()
+    web.edit(replicas=1)
+    web.converge()
+    assert web.vms.keys() == {vm(3)}
+
+
+@pytest.mark.parametrize(
+    ("action", "drain"), [(Action.DRAIN, None), (Action.RESTART, {"timeoutMinutes": 2})]
+)
+def test_request_awaits_a_vm_that_is_set_down(action: Action, drain: dict[str, int] | None) -> None:
+    """A request stalls the fleet in each pass while somebody else keeps another VM out of the backend pool."""
+    web = Web(update=quick(), drain=drain)
+    web.skip(70)
+    (pool,) = backend_pools.pools_of(web.region.world, web.vms[vm(2)])
+    backend_pools.set_down(web.region.world, web.vms[vm(2)], pool, is_down=True)
+    web.ask(vm(1), action=action)
+    web.run(10)
+    assert web.stalls_of_single_passes(3) == ["Availability"] * 3
