@@ -231,12 +231,13 @@ def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member
 
 def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
-    memory = context.memory
-    has_refusal = memory.unavailable or memory.half_open
+    memory, recently = context.memory, context.now - PROGRESS_DEADLINE
+    # If no attempt followed the end of a delay, the fleet was not waiting for that refusal.
+    is_tried = any(plan.creating or refusal.until > recently for refusal in memory.half_open)
+    has_refusal = memory.unavailable or is_tried
     was_refused = memory.lasting_wait and has_refusal and _is_about_creation(context, plan)
     if not (was_refused or (memory.is_first_pass and _earlier_refusal(context, plan))):
         return False
-    recently = context.now - PROGRESS_DEADLINE
     has_new_vm = any(
         (member.instance.created_at or recently) > recently and member.name not in plan.creating
         for member in context.by_phase.active

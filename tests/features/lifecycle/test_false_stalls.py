@@ -13,7 +13,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.spot_notices import NoticeType
 from controller.core.status.stalled import stalled_condition
 from controller.spec.values import Action
-from providers.base import LockLevel, PowerOperation
+from providers.base import Health, LockLevel, PowerOperation
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -28,9 +28,11 @@ from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.features.cost.priced import OTHER, PricedFleet
 from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
 from tests.features.lifecycle.test_lifecycle_admission import group
+from tests.features.lifecycle.test_promises import Web
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
+from tests.harness.tangled_fleet import set_health
 from tests.harness.worker_fleet import WorkerFleet
 
 if TYPE_CHECKING:
@@ -601,3 +603,33 @@ def test_paused_fleet_asks_for_no_approval() -> None:
     web.edit(suspend=None)
     web.run(5)
     assert (web.stalled, web.sent("delete")) == ("ApprovalNeeded", [])
+
+
+def test_suspended_start_is_no_stall() -> None:
+    """A rollout needs no person if the outdated voter that has shut down is started when a suspension ends."""
+    web = Web(quorum={}, update=quick(), repair={"graceMinutes": 1}, drain={"timeoutMinutes": 2})
+    web.by_hand(vm(3), PowerOperation.POWER_OFF)
+    suspension = {"process": "repair", "owner": "ops", "reason": "audit"}
+    web.edit(NEW, suspend=[suspension | {"until": "2026-11-21T12:50:00Z"}])
+    web.run(35)
+    assert web.stalled is None
+    web.converge()
+
+
+def test_old_refusal_prolongs_no_stall() -> None:
+    """A stall ends with its meltdown, although Azure refused a creation long before."""
+    web = Web(replicas=5, update=quick())
+    web.fill("3", minutes=3)
+    web.edit(replicas=6)
+    web.converge()
+    web.run(15)
+    for serial in (1, 2, 3):
+        set_health(web, vm(serial), Health.UNHEALTHY)
+    web.run(12)
+    web.edit(operations=[{"id": "boot", "do": "Restart", "members": [vm(5), vm(4)]}])
+    web.until(lambda: web.stalled and web.plan.lasting_wait)
+    for serial in (1, 2, 3):
+        set_health(web, vm(serial), Health.HEALTHY)
+    web.ask(vm(4))
+    web.one_pass()
+    assert web.stalled is None
