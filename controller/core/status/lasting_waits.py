@@ -9,6 +9,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.causes import all_candidates
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE, is_forbidden
 from controller.core.disruption.disruption_records import is_busy
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
@@ -232,8 +233,11 @@ def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member
 def _only_tries_again(context: PlanningContext, plan: Plan) -> bool:
     """Whether all that happens is another attempt at a creation that Azure has refused, and none has just succeeded."""
     memory, recently = context.memory, context.now - PROGRESS_DEADLINE
-    # If no attempt followed the end of a delay, the fleet was not waiting for that refusal.
-    is_tried = any(plan.creating or refusal.until > recently for refusal in memory.half_open)
+    # An old refusal counts only if the fleet was waiting for a place, or tries it now.
+    is_awaited = plan.creating or (
+        memory.lasting_wait and memory.lasting_wait.reason in _FOR_PLACES
+    )
+    is_tried = any(is_awaited or refusal.until > recently for refusal in memory.half_open)
     has_refusal = memory.unavailable or is_tried
     was_refused = memory.lasting_wait and has_refusal and _is_about_creation(context, plan)
     if not (was_refused or (memory.is_first_pass and _earlier_refusal(context, plan))):
@@ -325,6 +329,11 @@ def next_attempts(plan: Plan) -> set[datetime | None]:
 def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
     """Yield the times before which the fleet may go on by itself."""
     ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
+    # For a stopped VM that a rollout leaves out, the plan does not show when repair starts it.
+    starts = (one for one in all_candidates(context) if one.reason is Reason.STOPPED)
+    ends.update(
+        start.obstacle.until for start in starts if start.obstacle and not start.needs_person
+    )
     yield from filter(None, ends - next_attempts(plan))
     if not (context.memory.lasting_wait or _only_tries_again(context, plan)):
         # Work that has just begun gets time, but not another attempt of a fleet that is stalled.

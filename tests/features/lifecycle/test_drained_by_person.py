@@ -344,7 +344,7 @@ def test_scale_in_prefers_a_waiting_drain() -> None:
 @pytest.mark.parametrize(
     ("action", "drain"), [(Action.DRAIN, None), (Action.RESTART, {"timeoutMinutes": 2})]
 )
-def test_request_awaits_a_vm_that_is_set_down(action: Action, drain: dict[str, int] | None) -> None:
+def test_request_awaits_a_vm_set_down(action: Action, drain: dict[str, int] | None) -> None:
     """A request stalls the fleet in each pass while somebody else keeps another VM out of the backend pool."""
     web = Web(update=quick(), drain=drain)
     web.skip(70)

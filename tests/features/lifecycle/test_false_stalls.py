@@ -633,3 +633,27 @@ def test_old_refusal_prolongs_no_stall() -> None:
     web.ask(vm(4))
     web.one_pass()
     assert web.stalled is None
+
+
+def test_rollout_passes_a_vm_that_stays_off() -> None:
+    """The other VMs are replaced although a hold keeps repair from starting one that has shut down."""
+    web = Web(update=quick(steps=[]), repair={"graceMinutes": 3})
+    web.missing = 1
+    web.skip(70)
+    web.by_hand(vm(3), PowerOperation.POWER_OFF)
+    web.hold(vm(3))
+    web.edit(NEW)
+    web.run(40)
+    assert set(web.names("delete")) == {vm(1), vm(2)}
+
+
+def test_late_passes_keep_the_stall() -> None:
+    """A lasting lack of capacity stalls a replacement in each pass, also if passes come long after an attempt is due."""
+    web = Web(update=quick(steps=[]))
+    web.fill("1", "2", "3")
+    web.ask(vm(1))
+    web.run(40)
+    for _ in range(8):
+        web.skip(30)
+        web.one_pass()
+        assert web.stalled
