@@ -324,6 +324,7 @@ def test_suspended_creations_cost_no_vm() -> None:
     web = RunningFleet(update=quick())
     web.edit(NEW)
     web.until(lambda: web.sent("create"))
+    web.pass_seconds = 60  # The next pass finds the successor running.
     web.edit(
         suspend=[{"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}]
     )

@@ -64,7 +64,8 @@ def test_guard_allows_only_the_move() -> None:
     """The guard refuses a further VM in the zone of the helper, and one beside a helper that counts."""
     web = restarting(3)
     web.by_hand(vm(2), SingleDelete())
-    # At the first two attempts, the record of the last restart still allows a VM.
+    # At the first two attempts, a minute apart, the record of the last restart still allows a VM.
+    web.pass_seconds = 60
     web.scenario(failures=(CallFault(Call.CREATE, CallFailure.THROTTLED, times=2),))
     web.until(lambda: web.sent("create")[1:])
     beside = replace(web.plan.creates[0], zone=web.vms[vm(4)].zone)

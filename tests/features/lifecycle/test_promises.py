@@ -1068,6 +1068,7 @@ def test_starting_successor_outlasts_stopped_vm() -> None:
     web.by_hand(vm(2), PowerOperation.DEALLOCATE)
     web.ask(vm(3))
     web.until(lambda: web.sent("create"))
+    web.pass_seconds = 60  # The next pass finds the successor running.
     web.edit(replicas=2, placement={**THREE_ZONES, "exclude": [web.vms[vm(4)].zone]})
     web.run(10)
     assert web.serving == {vm(1), vm(4)}
@@ -1098,6 +1099,7 @@ def _draining_first(*faults: BadTemplate) -> tuple[Web, str]:
 def test_refusal_stops_a_recorded_drain() -> None:
     """A VM keeps its traffic when its zone refuses the first size for its successor."""
     web, name = _draining_first()
+    web.pass_seconds = 60  # The refusal comes between the record of the drain and its request.
     web.fill(web.vms[name].zone)
     web.run(30)
     assert web.kinds(name) == []
