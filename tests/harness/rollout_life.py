@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 
 from controller.core.model import tags
 from controller.core.model.observed import Memory
 from controller.core.plan import observe_context
 from controller.core.rollout.control import Command, after_command
-from controller.spec.values import Process, Share, SizeChoice, Suspension, UpdateStep
+from controller.spec.values import Pool, Process, Share, SizeChoice, Suspension, UpdateStep
 from tests.harness.builders import D2AS, D2S
-from tests.harness.fleet_life import PASS, FleetLife
+from tests.harness.fleet_life import PASS, PASSES, FleetLife
 
 _STEPS = (
     (),
@@ -25,6 +26,8 @@ class RolloutLife(FleetLife):
 
     def __init__(self, seed: int, largest: int = 9) -> None:
         super().__init__(seed, largest)
+        self._was_paused = False
+        self._first_after_restart = 0
         happens = {
             self._suspend: 0.04,
             self._lose_progress: 0.03,
@@ -56,10 +59,17 @@ class RolloutLife(FleetLife):
 
     def _control(self) -> None:
         """A user pauses, resumes or restarts the rollout."""
-        context = observe_context(self.fleet, self._observe(), Memory(), self._now)
         commands = [Command.PAUSE, Command.RESUME, Command.RESTART, Command.PROMOTE]
         if self.fleet.update.rolling:
-            self._tags[tags.ROLLOUT] = after_command(context, self._rng.choice(commands))
+            self._command(self._rng.choice(commands))
+
+    def _command(self, command: Command) -> None:
+        context = observe_context(self.fleet, self._observe(), Memory(), self._now)
+        self._tags[tags.ROLLOUT] = after_command(context, command)
+        if command in {Command.PAUSE, Command.RESUME}:
+            self._was_paused = command is Command.PAUSE
+        elif command is Command.RESTART:
+            self._first_after_restart = self._next
 
     def _edit_update(self) -> None:
         """A user adds or removes ``update``."""
@@ -77,3 +87,28 @@ class RolloutLife(FleetLife):
     def _calm_down(self) -> None:
         super()._calm_down()
         self.fleet = replace(self.fleet, suspensions=())
+
+    def _check_end(self) -> None:
+        """A pause may keep the last old VM of a pool beside its successor, but only until the rollout is resumed."""
+        serving = Counter(one.pool for one in self.machines if one.serves(self._now))
+        wanted = Counter({pool.name: pool.replicas for pool in self.fleet.pools})
+        kept = Counter(pool.name for pool in self.fleet.pools if self._keeps_last_old(pool))
+        if self._was_paused and kept and serving == wanted + kept:
+            self._command(Command.RESUME)
+            for _ in range(PASSES // 2):
+                self._now += PASS
+                self._settle()
+                self._reconcile(calm=True)
+        super()._check_end()
+
+    def _keeps_last_old(self, pool: Pool) -> bool:
+        """Whether exactly one old VM serves in a pool, and so does its successor."""
+        serving = [one for one in self.machines if one.pool == pool.name and one.serves(self._now)]
+        version = (pool.template.fingerprint, pool.sizes[0].name)
+        old = [
+            one.name
+            for one in serving
+            if not one.adopted
+            and (one.number < self._first_after_restart or (one.fingerprint, one.size) != version)
+        ]
+        return len(old) == 1 and any(one.replaces == old[0] for one in serving)
