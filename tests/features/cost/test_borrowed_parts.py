@@ -167,3 +167,14 @@ def test_slot_is_locked_after_lending_its_part() -> None:
     web.run(4)
     edit_without_capacity(web, pools(a=3, b=2))
     assert len(web.vms) == 4
+
+
+def test_failing_creation_uses_no_part() -> None:
+    """A part is taken back also if an attempt to use it is under way at the edit, and fails afterwards."""
+    web = PricedFleet(3, **pools(a=2, b=1))
+    web.pass_seconds = 10
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    web.edit(**pools(a=1, b=2))
+    web.until(lambda: web.sent("create"))
+    edit_without_capacity(web, pools(a=2, b=2))
+    assert (len(web.vms), web.stalled) == (3, "CostLimit")
