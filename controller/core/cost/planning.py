@@ -297,6 +297,11 @@ def _within_pools(
     without_slot = [vm.name for vm in counted if _loses_slot(context, vm)]
     leaving = Counter(parts[name] for name in without_slot)
     held = Counter(parts[name] for name in without_slot if _is_held(context, name))
+    creating = Counter(
+        context.pools[vm.name].name
+        for vm in context.by_phase.creating
+        if not _loses_slot(context, vm)
+    )
     kept: Counter[PoolVm] = Counter()
     vacant: Counter[PoolVm] = Counter()
     for pool in context.fleet.pools:
@@ -311,8 +316,9 @@ def _within_pools(
         free = before.total() - chosen.total() - stuck.total()
         empty = pool.count + pool.over_limit - min(chosen.total(), in_place[pool.name])
         lost = _first(terms, before - own - stuck, min(empty, free))
-        # The VM of a removed slot serves until the empty ones have theirs.
-        awaited = min(places_of(pool) - chosen.total() - stuck.total(), free - lost.total())
+        # The VM of a removed slot serves until the empty ones have theirs. A creation may still fail.
+        filled = chosen.total() + stuck.total() - creating[pool.name]
+        awaited = min(places_of(pool) - filled, free - lost.total())
         kept += chosen + stuck + _first(terms, _of_pool(leaving - held, pool.name), awaited)
         vacant += lost
     return kept, vacant

@@ -143,6 +143,7 @@ def test_empty_slot_keeps_its_part(edits: list[tuple[int, int]]) -> None:
 def test_slot_that_is_wanted_again(limit: int, other: int) -> None:
     """A slot whose removal is undone does not take the part of an empty one."""
     web = PricedFleet(limit, identity={"keep": ["address"]}, **pools(a=3, b=1))
+    web.pass_seconds = 20  # Passes then see the creations before they fail.
     lose_vm_of(web, "a")
     edit_without_capacity(web, pools(a=2, b=other), pools(a=3, b=other))
     assert (web.serving_by_pool()["a"], len(web.vms)) == (3, 4)
