@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.cost.record import by_pool, parse_borrowed, parse_record
+from controller.core.cost.record import by_pool, parse_borrowed
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Phase, classify
 from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Mapping
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.cost.record import PoolVm
@@ -33,7 +33,9 @@ def unused(
     if not has_surplus_vms:
         return Counter()
     creating = Counter(
-        context.pools[vm.name].name for vm in members if _is_being_created(context, vm)
+        context.pools[vm.name].name
+        for vm in members
+        if classify(vm.instance, context.now) is Phase.CREATING
     )
     before = read(context)
     gained = by_pool(before) + (parts - by_pool(recorded))
@@ -47,31 +49,9 @@ def taken_back(
     context: PlanningContext, terms: Terms, recorded: Counter[PoolVm], actual: Mapping[str, PoolVm]
 ) -> Counter[PoolVm]:
     """Return the unused borrowed parts that pay for VMs which are wanted again. ``actual`` has the kind of each VM."""
-    if not read(context):
+    if not (borrowed := read(context)):
         return Counter()
-    return _taken_back(context, terms, recorded, actual, _members(context))
-
-
-def depends_on_creation(
-    context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm]
-) -> bool:
-    """Whether more parts are taken back if the creations fail that are under way."""
-    if not read(context):
-        return False
-    recorded = parse_record(tag_values.read(context.observed, tags.COST))
-    created = [vm for vm in _members(context) if not _is_being_created(context, vm)]
-    after_failure = _taken_back(context, terms, recorded, actual, created)
-    return bool(after_failure - taken_back(context, terms, recorded, actual))
-
-
-def _taken_back(
-    context: PlanningContext,
-    terms: Terms,
-    recorded: Counter[PoolVm],
-    actual: Mapping[str, PoolVm],
-    members: Iterable[Member],
-) -> Counter[PoolVm]:
-    borrowed, present = read(context), Counter(actual[vm.name] for vm in members)
+    present = Counter(actual[vm.name] for vm in _members(context))
     parts, in_pools = by_pool(recorded), by_pool(present)
     wanted = Counter({pool.name: pool.wanted.desired for pool in context.fleet.pools})
     surplus = _up_to(terms, present - recorded, in_pools - parts)
@@ -105,7 +85,3 @@ def _members(context: PlanningContext) -> list[Member]:
     """Return the VMs that count. A VM and its successor count once."""
     doubles = find_doubles(context, context.by_phase.active)
     return [vm for vm in context.by_phase.active if vm.name not in doubles]
-
-
-def _is_being_created(context: PlanningContext, member: Member) -> bool:
-    return classify(member.instance, context.now) is Phase.CREATING

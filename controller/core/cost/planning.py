@@ -176,10 +176,6 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     if not fleet.terms.facts.limits:
         return ""
     allowed = allowance_after(context, draft).allowed
-    is_undecided = borrowed.depends_on_creation(context, fleet.terms, fleet.actual)
-    if is_undecided and fleet.terms.excess(allowed):
-        # Once recorded, a creation that fails would count as a lost VM, and be repeated above the limits.
-        return tag_values.read(context.observed, tags.COST)
     return format_record(allowed, borrowed.unused(context, fleet.terms, fleet.recorded, allowed))
 
 
