@@ -712,6 +712,7 @@ def test_silent_vm_takes_no_other_successor() -> None:
 def test_named_vm_is_no_successor(update: dict[str, Any] | None, head_start: int) -> None:
     """A scale-in deletes the VM that it names, although another one of that zone is replaced at the same time."""
     web = RunningFleet(replicas=4, drain={"timeoutMinutes": 3}, update=update)
+    web.pass_seconds = 60  # The head start is one pass, so no successor exists yet.
     web.ask(vm(1))
     web.run(head_start)
     web.edit(replicas=3, scaleIn={"remove": [vm(4)]})
@@ -758,6 +759,7 @@ def test_second_request_keeps_the_floor(action: Action, request_kind: str) -> No
     web.until(lambda: any(record.is_provisional for record in web.disruption_records.values()))
     web.ask(vm(1), action=action)
     set_health(web, vm(2), Health.UNHEALTHY)
+    web.pass_seconds = 60  # No successor serves within three passes.
     web.run(3)
     assert vm(1) in web.serving
     set_health(web, vm(2), Health.HEALTHY)
