@@ -263,7 +263,7 @@ class DisruptionRecord:
         )
 
     def undrained(self, *, also_of_person: bool = False) -> DisruptionRecord:
-        """Return the record with which a drain is undone, if one has begun. That of a person then waits for its turn again."""
+        """Return the record with which a drain is undone, if one has begun. A person's stays, or with ``also_of_person`` waits again."""
         if self.stays_drained and not also_of_person:
             return self
         return replace(self, drained_at=None, restoring=self.has_no_traffic)
