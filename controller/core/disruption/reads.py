@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import count_active
 from controller.core.disruption import disruption_records
 from controller.core.disruption.backend_pool_tag import recorded_pools
+from controller.core.disruption.operations_record import key_of_operation, read_operations
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.quarantine_record import lost_requests
 from controller.core.lifecycle import tag_copies
@@ -104,8 +105,8 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
     has_drain = any(record.has_no_traffic or record.is_drain_wanted for record in found)
     is_drained = has_drain or lost_requests(observed)
     may_be_drained = is_drained or read_pace(observed).undrained or has_lost_tags(observed)
-    # A scale-in or a request must know which VMs get no connections, also while it waits for them.
-    may_begin = len(observed.owned) > fleet.count or found
+    # Work must know which VMs get no connections, also while it waits for them.
+    may_begin = len(observed.owned) > fleet.count or found or _awaits_restart(fleet, observed)
     # A command drains a VM also if the spec has no ``drain``.
     if not (may_be_drained or (fleet.drain and may_begin)):
         return ()
@@ -114,6 +115,15 @@ def backend_pools_to_read(fleet: Fleet, observed: Observed) -> tuple[str, ...]:
         *map(backend_pools_in, versions.known_templates(fleet, observed)),
     )
     return tuple({pool.lower(): pool for pools in in_use for pool in pools}.values())
+
+
+def _awaits_restart(fleet: Fleet, observed: Observed) -> bool:
+    """Whether an operation or a maintenance is still to come. While the floor forbids it, its VM has no record."""
+    reach = read_operations(observed) if fleet.operations else {}
+    keys = reach.keys() & map(key_of_operation, fleet.operations)
+    return not all(reach[key].is_complete for key in keys) or (
+        fleet.update.is_given and any(vm.instance.maintenance_until for vm in observed.owned)
+    )
 
 
 def is_store_due(observed: Observed, memory: Memory) -> bool:

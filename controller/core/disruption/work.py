@@ -77,6 +77,12 @@ def is_kept_drained(context: PlanningContext, member: Member) -> bool:
     return record is not None and record.stays_drained and not awaits_drain(context, member, record)
 
 
+def is_drained_by_others(context: PlanningContext, member: Member) -> bool:
+    """Whether a backend pool sends no connections to a VM that Evenkeel has not drained."""
+    record = context.disruption_records.get(member.name)
+    return member.name in _without_traffic(context) and not (record and record.has_no_traffic)
+
+
 @once_per_context
 def _without_traffic(context: PlanningContext) -> frozenset[str]:
     return without_traffic(context.observed)

@@ -13,6 +13,7 @@ from controller.core.disruption.causes import all_candidates
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE, is_forbidden
 from controller.core.disruption.disruption_records import is_busy
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace
+from controller.core.disruption.work import is_drained_by_others
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
@@ -365,10 +366,13 @@ def _missing_successors(plan: Plan, missing: Sequence[Member]) -> list[str]:
 def _waits_for_work(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> bool:
     """Whether a VM that is not available would be repaired or replaced if other work ended.
 
-    If the quorum keeps the one whose turn it is, it would keep the others too. A VM that no work brings back is the cause itself.
+    If the quorum keeps the one whose turn it is, it would keep the others too. A VM that no work brings back is the cause itself,
+    and so is one that somebody else has taken out of service.
     """
     names = {member.name for member in missing}
     if names - {work.instance for work in plan.disruptions if _brings_back(context, work)}:
+        return False
+    if any(is_drained_by_others(context, member) for member in missing):
         return False
     reasons = {wait.reason for wait in _waits(plan) if wait.instance in names}
     return Prevented.BUDGET in reasons and Prevented.QUORUM not in reasons
@@ -385,15 +389,20 @@ def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> 
     """Say which VMs are not available, and why no other is created."""
     if missing:
         names = some([member.name for member in missing])
-        found = context.availability[missing[0].name]
-        advice = (
-            ADVICE_IF_UNHEARD if found.is_unheard else "start, repair or replace what is missing"
-        )
-        yield f"not available: {names} ({found.cause or 'it is out of service'}); {advice}"
+        cause, advice = _cause_and_advice(context, missing[0])
+        yield f"not available: {names} ({cause}); {advice}"
     if refusal := _refusal(plan):
         yield f"no VM can be created: {refusal.detail}"
     elif earlier := _earlier_refusal(context, plan):
         yield f"no VM can be created: {earlier}"
+
+
+def _cause_and_advice(context: PlanningContext, missing: Member) -> tuple[str, str]:
+    found = context.availability[missing.name]
+    if not found.cause and is_drained_by_others(context, missing):
+        return "its admin state in a backend pool is Down", "set that to None"
+    advice = ADVICE_IF_UNHEARD if found.is_unheard else "start, repair or replace what is missing"
+    return found.cause or "it is out of service", advice
 
 
 def _refusal(plan: Plan) -> Blocked | None:
