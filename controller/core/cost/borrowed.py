@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from controller.core.cost.record import by_pool, parse_borrowed
+from controller.core.cost.record import by_pool, parse_borrowed, parse_record
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import Phase, classify
 from controller.core.scaling.substitutes import find_doubles
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.cost.record import PoolVm
@@ -33,9 +33,7 @@ def unused(
     if not has_surplus_vms:
         return Counter()
     creating = Counter(
-        context.pools[vm.name].name
-        for vm in members
-        if classify(vm.instance, context.now) is Phase.CREATING
+        context.pools[vm.name].name for vm in members if _is_being_created(context, vm)
     )
     before = read(context)
     gained = by_pool(before) + (parts - by_pool(recorded))
@@ -49,9 +47,36 @@ def taken_back(
     context: PlanningContext, terms: Terms, recorded: Counter[PoolVm], actual: Mapping[str, PoolVm]
 ) -> Counter[PoolVm]:
     """Return the unused borrowed parts that pay for VMs which are wanted again. ``actual`` has the kind of each VM."""
+    if not read(context):
+        return Counter()
+    return _taken_back(context, terms, recorded, actual, _members(context))
+
+
+def undecided(
+    context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm]
+) -> Counter[PoolVm]:
+    """Return the borrowed parts that a pool keeps only if the creations succeed that are under way."""
     if not (borrowed := read(context)):
         return Counter()
-    present = Counter(actual[vm.name] for vm in _members(context))
+    recorded = parse_record(tag_values.read(context.observed, tags.COST))
+    members = _members(context)
+    created = [vm for vm in members if not _is_being_created(context, vm)]
+    present = Counter(actual[vm.name] for vm in members)
+    creating = present - Counter(actual[vm.name] for vm in created)
+    # An earlier plan has found these undecided, and recorded them only as borrowed.
+    left_out = borrowed & creating & (present - recorded)
+    after_failure = _taken_back(context, terms, recorded, actual, created)
+    return left_out + (after_failure - taken_back(context, terms, recorded, actual))
+
+
+def _taken_back(
+    context: PlanningContext,
+    terms: Terms,
+    recorded: Counter[PoolVm],
+    actual: Mapping[str, PoolVm],
+    members: Iterable[Member],
+) -> Counter[PoolVm]:
+    borrowed, present = read(context), Counter(actual[vm.name] for vm in members)
     parts, in_pools = by_pool(recorded), by_pool(present)
     wanted = Counter({pool.name: pool.wanted.desired for pool in context.fleet.pools})
     surplus = _up_to(terms, present - recorded, in_pools - parts)
@@ -85,3 +110,7 @@ def _members(context: PlanningContext) -> list[Member]:
     """Return the VMs that count. A VM and its successor count once."""
     doubles = find_doubles(context, context.by_phase.active)
     return [vm for vm in context.by_phase.active if vm.name not in doubles]
+
+
+def _is_being_created(context: PlanningContext, member: Member) -> bool:
+    return classify(member.instance, context.now) is Phase.CREATING

@@ -176,7 +176,15 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
     if not fleet.terms.facts.limits:
         return ""
     allowed = allowance_after(context, draft).allowed
-    return format_record(allowed, borrowed.unused(context, fleet.terms, fleet.recorded, allowed))
+    unused = borrowed.unused(context, fleet.terms, fleet.recorded, allowed)
+    undecided = borrowed.undecided(context, fleet.terms, fleet.actual)
+    # Once recorded, a creation that fails would count as a lost VM, and be repeated above the limits.
+    for part in undecided.elements():
+        grows = fleet.terms.costs_more(fleet.recorded, allowed)
+        if grows and fleet.terms.excess(allowed):
+            allowed -= Counter([part])
+            unused |= undecided
+    return format_record(allowed, unused)
 
 
 @once_per_context

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.cost.priced import LARGE, SMALL, PricedFleet
 from tests.harness.running_fleet import pools, quick, vm
 
@@ -18,9 +18,6 @@ def edit_without_capacity(web: PricedFleet, *edits: dict[str, Any]) -> None:
     """Make the edits while each creation fails, and let a new process continue when capacity is back."""
     web.scenario(capacity=(CapacityLimit(instances=0),))
     for edit in edits:
-        # A creation that is under way at the edit counts as a VM: see the known faults in reliability.md.
-        if web.plan.creates or web.plan.creating:
-            web.until(lambda: not (web.plan.creates or web.plan.creating), 30)
         web.edit(**edit)
         web.run(10)
     web.scenario(capacity=())
@@ -171,3 +168,28 @@ def test_slot_is_locked_after_lending_its_part() -> None:
     web.run(4)
     edit_without_capacity(web, pools(a=3, b=2))
     assert len(web.vms) == 4
+
+
+def test_failing_creation_uses_no_part() -> None:
+    """A part is taken back also if an attempt to use it is under way at the edit, and fails afterwards."""
+    web = PricedFleet(3, **pools(a=2, b=1))
+    web.pass_seconds = 10
+    web.scenario(capacity=(CapacityLimit(instances=0),))
+    web.edit(**pools(a=1, b=2))
+    web.until(lambda: web.sent("create"))
+    edit_without_capacity(web, pools(a=2, b=2))
+    assert (len(web.vms), web.stalled) == (3, "CostLimit")
+
+
+def test_loss_beside_an_undecided_part() -> None:
+    """While the creation with a borrowed part hangs, a VM that is wanted again and then lost gets a successor."""
+    web = PricedFleet(3, **pools(a=2, b=1))
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK),))
+    web.edit(**pools(a=1, b=2))
+    web.until(lambda: web.sent("create"))
+    web.edit(**pools(a=2, b=2))
+    web.run(2)
+    web.region.delete_one(web.fleet.ref, vm(1))
+    web.run(90)
+    serving = web.serving_by_pool()
+    assert (serving["a"], serving["b"], web.stalled) == (2, 1, "CostLimit")
