@@ -573,7 +573,7 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     unfinished = (it.outdated - _between_versions(it)) | (it.now.members.keys() - it.now.proven)
     for report in () if is_short else reports:
         assert report.plan is not None
-        is_only_noted = _names_earlier_versions(it, report.plan)
+        is_only_noted = _explains_other_versions(it, report.plan)
         is_ready = condition(report, "Ready").status is ConditionStatus.TRUE
         if is_ready and any(differences(it)) and not is_only_noted:
             continue
@@ -595,8 +595,11 @@ def stop_on_purpose(it: Situation, reports: Iterable[PassReport]) -> str:
     return ""
 
 
-def _names_earlier_versions(it: Situation, plan: Plan) -> bool:
-    """Whether VMs differ only by a version of ``latest`` from before ``update``, and a note says so: docs/concepts/rollouts.md."""
+def _explains_other_versions(it: Situation, plan: Plan) -> bool:
+    """Whether VMs differ only by a version of ``latest`` from a time without ``update``: docs/concepts/rollouts.md.
+
+    A note must say so, or that a pause keeps back the version which will replace them.
+    """
     earlier = {
         name
         for pool in it.fleet.pools
@@ -605,7 +608,8 @@ def _names_earlier_versions(it: Situation, plan: Plan) -> bool:
         for name, vm in it.members_of(pool).items()
         if replace(version_of(vm), image=found.image) == version_in(pool) != version_of(vm)
     }
-    is_noted = any("an earlier version of the image" in note for note in plan.notes)
+    phrases = ("an earlier version of the image", "waits for `evenkeel rollout resume")
+    is_noted = any(phrase in note for phrase in phrases for note in plan.notes)
     return is_noted and it.lost_records and len(earlier) == len(list(differences(it)))
 
 
