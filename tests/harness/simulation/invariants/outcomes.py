@@ -15,6 +15,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
+from controller.core.rollout.image_history import order
 from controller.core.rollout.progress import Pause, State
 from controller.spec.values import Action
 from providers.base import Priority
@@ -600,17 +601,26 @@ def _explains_other_versions(it: Situation, plan: Plan) -> bool:
 
     A note must say so, or that a pause keeps back the version which will replace them.
     """
-    earlier = {
+
+    def is_noted(image: str, pinned: str) -> bool:
+        is_earlier = order(image) < order(pinned)
+        phrase = (
+            "an earlier version of the image"
+            if is_earlier
+            else "waits for `evenkeel rollout resume"
+        )
+        return any(phrase in note for note in plan.notes)
+
+    explained = {
         name
         for pool in it.fleet.pools
         if (found := it.now.rollout(pool)) and found.state is State.IDLE
         if found.image == version_in(pool).image
         for name, vm in it.members_of(pool).items()
         if replace(version_of(vm), image=found.image) == version_in(pool) != version_of(vm)
+        if is_noted(version_of(vm).image, found.image)
     }
-    phrases = ("an earlier version of the image", "waits for `evenkeel rollout resume")
-    is_noted = any(phrase in note for phrase in phrases for note in plan.notes)
-    return is_noted and it.lost_records and len(earlier) == len(list(differences(it)))
+    return it.lost_records and 0 < len(explained) == len(list(differences(it)))
 
 
 def _precedes_record(it: Situation, pool: Pool) -> bool:
