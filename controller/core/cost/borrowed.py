@@ -58,6 +58,7 @@ def undecided(
     """Return the borrowed parts that a pool keeps only if the creations succeed that are under way."""
     if not (borrowed := read(context)):
         return Counter()
+    # As it is stored, with the parts that this plan takes back.
     recorded = parse_record(tag_values.read(context.observed, tags.COST))
     members = _members(context)
     created = [vm for vm in members if not _is_being_created(context, vm)]

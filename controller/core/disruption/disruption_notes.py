@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.memory_updates import failure_of
-from controller.core.disruption.disruption_records import without_traffic
+from controller.core.disruption.work import is_drained_by_others
 from controller.core.model.disruptions import Stage
 from controller.core.model.phrases import counted, some, time_of_day
 from controller.core.model.reasons import REPAIRS, REPLACEMENTS, Prevented, Reason
@@ -133,7 +133,8 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
     """Describe the VMs that wait, data disks that replacements delete, and VMs that others have drained."""
     yield from waiting_notes(draft.disruptions, draft.blocked, context.now)
     yield from _data_disks(context, draft)
-    if others := sorted(without_traffic(context.observed) - context.disruption_records.keys()):
+    owned = context.observed.owned if context.observed.backend_pools else ()
+    if others := sorted(vm.name for vm in owned if is_drained_by_others(context, vm)):
         yield f"a load balancer sends no connections to {some(others)}, which Evenkeel has not drained"
     yield from _backend_pools(context)
 

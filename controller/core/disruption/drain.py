@@ -88,6 +88,13 @@ def is_traffic_known(context: PlanningContext, member: Member) -> bool:
     return all(pool is not None and not pool.error for pool in pools)
 
 
+def unread_pool(context: PlanningContext, member: Member) -> Blocked | None:
+    """Return that a drain cannot begin, because the floor may have counted VMs that get no connections."""
+    has_failed = any(pool.error for pool in context.observed.backend_pools.values())
+    unread = has_failed and _pools(context, member, enabled=False).unread
+    return Blocked(Prevented.DRAINING, unread) if unread and is_needed(context, member) else None
+
+
 def draining(
     context: PlanningContext, one: Candidate, record: DisruptionRecord
 ) -> tuple[DisruptionRecord, DrainState]:

@@ -143,6 +143,8 @@ class _Advancer:
             actions.after_request(outcomes, one, record)
         elif obstacle := self._obstacle(work):
             self._keep(work, record, obstacle)
+        elif not record.has_no_traffic and (unread := drain.unread_pool(self._context, one.member)):
+            outcomes.add(one, record, Stage.DRAINING, unread)
         else:
             self._drain_and_act(replace(work, record=record))
 

@@ -53,7 +53,8 @@ class ServingCounts:
         present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool; None is the fleet.
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
-        unseen: VMs that do not count, but that the floor keeps as if they served, such as those without a power state or being patched.
+        unseen: VMs that do not count, but that the floor keeps as if they served, such as those that lack a power state or only
+            their connections, or are being patched.
         starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
         doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
@@ -85,7 +86,6 @@ class ServingCounts:
         """Return that without a VM fewer than ``least`` are left, in a count that it belongs to."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
         is_unseen = member.name in self.unseen
-        # With its power state, it might count as certainly serving.
         serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)

@@ -6,7 +6,9 @@ from typing import Any
 
 import pytest
 
+from providers.errors import Transient
 from providers.traffic import TrafficChange
+from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 
 pytestmark = pytest.mark.slow
@@ -81,3 +83,13 @@ def test_refused_work_leaves_vms_down(edit: dict[str, Any]) -> None:
     web.run(30)
     assert is_at_rest(web)
     assert web.stalled == "Availability"
+
+
+def test_unread_pool_begins_no_drain() -> None:
+    """A pass that cannot read the backend pool does not take the VMs that are Down for serving ones."""
+    web = with_vms_down(vm(2), vm(3), **WITHOUT_SURGE["slots"])
+    web.edit(operations=RESTART_ALL)
+    web.run(10)
+    web.provider = FailingPool(web.provider, on_reading=Transient("InternalServerError", "500"))
+    web.run(20)
+    assert is_at_rest(web)
