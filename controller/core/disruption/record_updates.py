@@ -17,7 +17,7 @@ from controller.core.disruption.disruption_records import (
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.reads import has_lost_tags
-from controller.core.disruption.replacement import outlives_deletion
+from controller.core.disruption.replacement import is_left_to_other_process, outlives_deletion
 from controller.core.disruption.work import is_under_way
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
@@ -178,6 +178,8 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
         keep = outcomes.restore if record.restoring else outcomes.add
         keep(one, record, Stage.PENDING, obstacle)
+    elif record and _may_go_on_elsewhere(context, one, obstacle, record):
+        outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
         if record.waits and one.effect < Effect.FORBIDS and _is_next(context, one, record):
@@ -187,8 +189,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     elif record and (record.has_no_traffic or record.stays_drained):
         _end(outcomes, one, record)
     else:
-        is_kept = record is not None and _needs_other_template(one, obstacle, record)
-        outcomes.add(one, record if is_kept else None, Stage.PENDING, obstacle)
+        outcomes.add(one, None, Stage.PENDING, obstacle)
 
 
 def _is_next(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:
@@ -199,8 +200,12 @@ def _is_next(context: PlanningContext, one: Candidate, record: DisruptionRecord)
     return all(is_under_way(context, work.member, work.record) for work in selection.active)
 
 
-def _needs_other_template(one: Candidate, obstacle: Blocked, record: DisruptionRecord) -> bool:
+def _may_go_on_elsewhere(
+    context: PlanningContext, one: Candidate, obstacle: Blocked, record: DisruptionRecord
+) -> bool:
     """Whether a process that has the earlier template may be doing this work, and would have to begin again without the record."""
+    if record.has_no_traffic and not record.stays_drained:
+        return one.has_begun(record) and is_left_to_other_process(context, record, obstacle)
     is_in_place_elsewhere = record.action is Action.UPDATE and one.action is Action.REPLACE
     if is_in_place_elsewhere and one.reason is Reason.DRIFTED:
         return True

@@ -84,13 +84,16 @@ def _is_down_by_itself(context: PlanningContext, member: Member) -> bool:
     return is_down and not limits.is_meltdown(context.fleet, context.by_phase)
 
 
-def _is_left_to_other_process(
+def is_left_to_other_process(
     context: PlanningContext, record: DisruptionRecord, obstacle: Blocked
 ) -> bool:
-    """Whether a drain was just recorded by a process that has the earlier template. Undoing it each time would stop its rollback."""
+    """Whether a process that has the earlier template may be at this drain. Undoing it each time would stop its rollback or reimage."""
     if obstacle.reason is not Prevented.TEMPLATE_UNKNOWN or record.drained_at is None:
         return False
-    return context.now < record.drained_at + _OTHER_PROCESS_CONTINUES
+    # A rollback needs the template for the successor, a reimage only after the drain.
+    awaited = context.fleet.drain if record.action is Action.REIMAGE else None
+    needed_at = record.drained_at + timedelta(minutes=awaited.timeout_minutes if awaited else 0)
+    return context.now < needed_at + _OTHER_PROCESS_CONTINUES
 
 
 class _Advancer:
@@ -163,7 +166,7 @@ class _Advancer:
         is_drained = self._may_drain_ahead(work) or (
             is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)
         )
-        is_left = _is_left_to_other_process(context, record, obstacle)
+        is_left = is_left_to_other_process(context, record, obstacle)
         if is_drained and not is_left:
             self._drain_only(one, record, obstacle)
             return

@@ -16,7 +16,7 @@ from controller.core.status.alerts import find_alerts
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
-from controller.spec.values import Controller
+from controller.spec.values import Action, Controller
 from providers.base import PowerOperation, ProvisioningState
 from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Middleware
@@ -466,3 +466,28 @@ def test_overtaken_pass_asks_for_no_approval() -> None:
     alerts, _ = find_alerts(report.status.conditions, report.plan, None)
     assert (report.verdict, web.stalled, alerts) == (Verdict.CHANGES, None, ())
     web.converge()
+
+
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 20}])
+def test_reimage_needs_only_one_template(drain: dict[str, int] | None) -> None:
+    """A process that lacks the template of a VM does not undo the reimage that the other one has begun."""
+    web = RunningFleet(update=quick(replace="Never"), drain=drain)
+    web.edit(NEW)
+    web.one_pass()
+    web.missing = 1
+    web.ask(vm(1), action=Action.REIMAGE)
+    run(web, two(web, 0, are_daemons=True), 0, 30)
+    assert web.names("reimage") == [vm(1)]
+
+
+def test_reimage_loses_its_template() -> None:
+    """If no process has the template any more, the drained VM serves again a quarter of an hour after the end of its drain."""
+    web = RunningFleet(update=quick(replace="Never"), drain={"timeoutMinutes": 5})
+    web.edit(NEW)
+    web.missing = 1
+    web.ask(vm(1), action=Action.REIMAGE)
+    web.until(lambda: web.sent("drain"))
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.run(30)
+    assert web.kinds(vm(1)) == ["drain", "restore"]
