@@ -222,9 +222,10 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
     kept = {one.instance for one in plan.blocked if _CONDITION_OF.get(one.reason) == "Locked"}
-    free = (vm for vm in counted if vm.name not in kept)
-    going = {vm.name for vm in counted if classify(vm.instance, now) in failures}
-    going |= _entering_quarantine(plan, observed)
+    # A quarantine deletes nothing, so a delete lock does not stop it.
+    quarantined = _entering_quarantine(plan, observed)
+    free = (vm for vm in counted if vm.name not in kept - quarantined)
+    going = {vm.name for vm in counted if classify(vm.instance, now) in failures} | quarantined
     freed = Counter(vm.pool or "" for vm in free if vm.name in going)
     wanted = Counter({pool: count.desired for pool, count in plan.counts.items()})
     new_tags = (step.tags for step in plan.steps if step.reason == "Adopt")
