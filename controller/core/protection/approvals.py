@@ -32,6 +32,7 @@ from controller.core.protection.limits import (
     APPROVAL_SHARE_PERCENT,
     is_large_deletion,
 )
+from controller.core.protection.locks import read_only_lock
 from controller.core.protection.requested_removal import (
     evicted_of_emptied_pools,
     requested_removal,
@@ -120,6 +121,8 @@ def surplus_is_leaving(
 
 def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
     """Return the VMs whose drain for a quarantine goes on. One that takes long may have requests that keep failing."""
+    if read_only_lock(context.fleet.ref.id, context.observed.locks):
+        return set()  # The scale set cannot record a quarantine.
     entries = read_entries(context.observed)
     in_time = {
         name

@@ -17,7 +17,7 @@ from controller.core.scaling.deletion_check import confirm_victims
 from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
-from providers.base import SingleDelete
+from providers.base import LockLevel, SingleDelete
 from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
@@ -281,6 +281,14 @@ def test_quarantine_makes_room_for_an_adoption() -> None:
     web = _adopt_during_drain(HookResult.DONE)
     web.until(lambda: web.stalled or web.last.converged)
     assert (web.stalled, web.sent("create", "delete")) == (None, [])
+
+
+def test_locked_quarantine_makes_no_room() -> None:
+    """The approval is asked for at once if a ReadOnly lock on the scale set keeps the quarantine from being recorded."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.region.add_lock(LockLevel.READ_ONLY, web.fleet.ref.id)
+    web.run(2)
+    assert web.stalled == "ApprovalNeeded"
 
 
 def test_stuck_quarantine_makes_no_room() -> None:

@@ -224,7 +224,8 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
     kept = {one.instance for one in plan.blocked if _CONDITION_OF.get(one.reason) == "Locked"}
     # A quarantine deletes nothing, so a delete lock does not stop it.
     quarantined = _entering_quarantine(plan, observed)
-    free = (vm for vm in counted if vm.name not in kept - quarantined)
+    kept -= quarantined - {one.instance for one in plan.blocked if "ReadOnly" in one.detail}
+    free = (vm for vm in counted if vm.name not in kept)
     going = {vm.name for vm in counted if classify(vm.instance, now) in failures} | quarantined
     freed = Counter(vm.pool or "" for vm in free if vm.name in going)
     wanted = Counter({pool: count.desired for pool, count in plan.counts.items()})
