@@ -18,7 +18,10 @@ from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.reads import has_lost_tags
 from controller.core.disruption.replacement import is_left_to_other_process, outlives_deletion
-from controller.core.disruption.work import is_under_way
+from controller.core.disruption.work import Work, awaits_drain, is_under_way
+from controller.core.gate import rules
+from controller.core.gate.proposal import Kind
+from controller.core.gate.work import ledger_for_work
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
@@ -31,7 +34,6 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
-    from controller.core.disruption.work import Work
     from controller.core.model.observed import Member
 
 
@@ -178,7 +180,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     if record and record.reason is one.reason and one.reason in REPAIRS and record.acted_at:
         keep = outcomes.restore if record.restoring else outcomes.add
         keep(one, record, Stage.PENDING, obstacle)
-    elif record and _may_go_on_elsewhere(context, one, obstacle, record):
+    elif record and _may_go_on_elsewhere(outcomes, one, obstacle, record):
         outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and record.reason is one.reason and _is_remembered(one, obstacle):
         waiting = replace(record, waits=True)
@@ -201,15 +203,26 @@ def _is_next(context: PlanningContext, one: Candidate, record: DisruptionRecord)
 
 
 def _may_go_on_elsewhere(
-    context: PlanningContext, one: Candidate, obstacle: Blocked, record: DisruptionRecord
+    outcomes: Outcomes, one: Candidate, obstacle: Blocked, record: DisruptionRecord
 ) -> bool:
     """Whether a process that has the earlier template may be doing this work, and would have to begin again without the record."""
+    context = outcomes.context
+    if record.restoring or awaits_drain(context, one.member, record):
+        return False
     if record.has_no_traffic and not record.stays_drained:
-        return one.has_begun(record) and is_left_to_other_process(context, record, obstacle)
+        is_left = one.has_begun(record) and is_left_to_other_process(context, record, obstacle)
+        return is_left and _can_be_spared(outcomes, Work(one, record))
     is_in_place_elsewhere = record.action is Action.UPDATE and one.action is Action.REPLACE
     if is_in_place_elsewhere and one.reason is Reason.DRIFTED:
         return True
     return obstacle.reason is Prevented.TEMPLATE_UNKNOWN and one.has_begun(record)
+
+
+def _can_be_spared(outcomes: Outcomes, work: Work) -> bool:
+    """Whether the gate lets a VM stay drained. It is asked about a restart, which needs no template."""
+    ledger = ledger_for_work(outcomes.context, outcomes.draft, work)
+    restart = replace(work.candidate.proposal(Kind.DRAINING), action=Action.RESTART)
+    return rules.refusal(ledger, restart) is None
 
 
 def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:

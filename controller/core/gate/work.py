@@ -36,19 +36,20 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
 
 
-def ledger_for_work(context: PlanningContext, draft: PlanDraft) -> Ledger:
+def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) -> Ledger:
     """Return the ledger after the scaling.
 
     Marked VMs that are drained count as serving at first, so that it is checked again whether the fleet can do without them. So do
-    those whose request is repeated.
+    those whose request is repeated. ``waiting`` is work without a place in the budget that is checked like that too.
     """
     records = context.disruption_records
+    works = (*marking.select(context).active, *marking.drains_before_requests(context), *waiting)
     serving = {
         **context.serving,
         **{name: Answer.NO for name, record in records.items() if record.has_no_traffic},
         **{
             work.member.name: context.health[work.member.name]
-            for work in (*marking.select(context).active, *marking.drains_before_requests(context))
+            for work in works
             if work.can_be_undrained
             or _is_repeated(context, work)
             or (work.record.drained_at and awaits_drain(context, work.member, work.record))

@@ -17,13 +17,14 @@ from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
 from controller.spec.values import Action, Controller
-from providers.base import PowerOperation, ProvisioningState
+from providers.base import Health, PowerOperation, ProvisioningState
 from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Middleware
 from providers.simulated.world.scenario import BadTemplate
 from tests.engine.altered_provider import TurnTakingProvider
 from tests.features.lifecycle.test_adopted_vms import adopted, image
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
+from tests.harness.tangled_fleet import set_health
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -480,8 +481,8 @@ def test_reimage_needs_only_one_template(drain: dict[str, int] | None) -> None:
     assert web.names("reimage") == [vm(1)]
 
 
-def test_reimage_loses_its_template() -> None:
-    """If no process has the template any more, the drained VM serves again a quarter of an hour after the end of its drain."""
+def lose_template_of_reimage() -> RunningFleet:
+    """Return a fleet whose only process has lost the template of a VM, while that is drained for a reimage."""
     web = RunningFleet(update=quick(replace="Never"), drain={"timeoutMinutes": 5})
     web.edit(NEW)
     web.missing = 1
@@ -489,5 +490,27 @@ def test_reimage_loses_its_template() -> None:
     web.until(lambda: web.sent("drain"))
     web.services = replace(web.services, templates=MemoryTemplateStore())
     web.new_process()
+    return web
+
+
+def test_reimage_loses_its_template() -> None:
+    """If no process has the template any more, the drained VM serves again a quarter of an hour after the end of its drain."""
+    web = lose_template_of_reimage()
     web.run(30)
     assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
+def test_needed_vm_awaits_no_other_process() -> None:
+    """If another VM fails meanwhile, it serves again at once."""
+    web = lose_template_of_reimage()
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(4)
+    assert web.serving == {vm(1), vm(3)}
+
+
+def test_drain_needs_no_template() -> None:
+    """A person's drain that the floor has undone is carried out later, although the reimage after it has lost its template."""
+    web = lose_template_of_reimage()
+    web.write_tags({**web.tags, tags.LEAVING: "1a/i- !"})
+    web.run(15)
+    assert web.kinds(vm(1)) == ["drain", "restore", "drain"]
