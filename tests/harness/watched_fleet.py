@@ -57,7 +57,9 @@ class _Failing(Middleware):
             return cast("T", None)
         return await call_next()
 
-    async def on_read(self, _call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        if self.error and self.kind == call:
+            raise self.error
         found = await call_next()
         if not isinstance(found, ScaleSetSnapshot):
             return found

@@ -214,7 +214,7 @@ class Prevented(StrEnum):
     DRAINING = "Draining"
     """The VM is being taken out of service, or put back."""
     DRAIN_STUCK = "DrainStuck"
-    """A drain or its undoing is overdue, its hook is not defined, or the load balancer cannot be changed."""
+    """A drain or its undoing is overdue, its hook is not defined, or the load balancer cannot be read or changed."""
     IN_PROGRESS = "InProgress"
     """Azure is restarting or changing the VM, or it does not serve again yet."""
     REFUSED = "RequestRefused"

@@ -31,7 +31,7 @@ _NO_EFFECT = "Azure accepts the request ({}), but does not carry it out, or anot
 
 @dataclass(frozen=True, slots=True)
 class RequestResults:
-    """What became of the requests of one pass, by their subjects: the name of a VM, ``NEW_VMS`` or ``SCALE_SET``.
+    """What became of the requests of one pass, by their subjects: a VM, a backend pool, ``NEW_VMS`` or ``SCALE_SET``.
 
     ``failed`` has the reason and the words of each error. The subjects in ``undecided`` are between two attempts; it is None
     if the pass has not got far enough to tell. ``accepted`` has the words of each accepted request that the fleet needs, and

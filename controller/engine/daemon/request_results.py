@@ -34,7 +34,7 @@ def request_results(report: PassReport) -> RequestResults | None:
         return RequestResults()
     if not report.status.mismatches:
         return None
-    failed: dict[str, tuple[str, str]] = {}
+    failed = _failed_reads(report, plan)
     accepted: list[Outcome] = []
     failed_later = _failed_after_acceptance(report, plan)
     for outcome in report.outcomes:
@@ -68,6 +68,18 @@ def _holds_up_fleet(outcome: Outcome, plan: Plan) -> bool:
     is_reported_otherwise = isinstance(outcome.error, (OfferingError, *PASS_ENDING_ERRORS))
     is_needed = outcome.instance is None or is_moving(plan)
     return outcome.is_reported and is_needed and not (is_aside or is_reported_otherwise)
+
+
+def _failed_reads(report: PassReport, plan: Plan) -> dict[str, tuple[str, str]]:
+    """Return the backend pools for whose reading a drain waits, with reason and words. Such an error does not fail the pass."""
+    pools = report.observed.backend_pools if report.observed else {}
+    return {
+        key: (Prevented.DRAIN_STUCK.value, f"{work.instance}: {work.waits.detail}")
+        for key, pool in pools.items()
+        if pool.error and not pool.is_lasting
+        for work in plan.disruptions
+        if work.waits and pool.error in work.waits.detail
+    }
 
 
 def _failed_after_acceptance(report: PassReport, plan: Plan) -> dict[str, tuple[str, str, str]]:

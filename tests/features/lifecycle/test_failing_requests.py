@@ -11,6 +11,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.steps import Create
 from controller.spec.values import Action
 from providers.base import Priority
+from providers.middleware import Call
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
@@ -58,6 +59,8 @@ def _adopt(web: RunningFleet) -> None:
         (_scale_out, "putGroup", SERVER_ERROR, "Unreachable"),
         (_scale_in, "delete", DENIED, "Refused"),
         (_scale_in, "drain", SILENCE, "OutcomeUnknown"),
+        (_scale_in, Call.READ_TRAFFIC, SERVER_ERROR, "DrainStuck"),
+        (_restart, Call.READ_TRAFFIC, SERVER_ERROR, "DrainStuck"),
         (_restart, "restart", BUSY, "Refused"),
         (_restart, "restore", SERVER_ERROR, "Unreachable"),
         (_restart, "restore", DENIED, "Refused"),
