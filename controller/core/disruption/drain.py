@@ -90,6 +90,9 @@ def is_traffic_known(context: PlanningContext, member: Member) -> bool:
 
 def unread_pool(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that a drain cannot begin, because the floor may have counted VMs that get no connections."""
+    record = context.disruption_records.get(member.name)
+    if record and record.has_no_traffic:
+        return None
     has_failed = any(pool.error for pool in context.observed.backend_pools.values())
     unread = has_failed and _pools(context, member, enabled=False).unread
     return Blocked(Prevented.DRAINING, unread) if unread and is_needed(context, member) else None

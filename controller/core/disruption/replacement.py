@@ -17,7 +17,13 @@ from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
 from controller.core.disruption.remaining_budget import NO_LOCKS
-from controller.core.disruption.work import awaits_drain, is_committed, is_under_way, successors
+from controller.core.disruption.work import (
+    awaits_drain,
+    can_be_undrained,
+    is_committed,
+    is_under_way,
+    successors,
+)
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
@@ -116,7 +122,7 @@ class _Advancer:
 
     def _first_needed_back(self, works: Sequence[Work]) -> Blocked | None:
         """Return that the floor is reached only when a drained VM serves again. Until then no other healthy one is given up."""
-        drained = [self._proposal(work) for work in works if work.can_be_undrained]
+        drained = [self._proposal(work) for work in works if can_be_undrained(self._context, work)]
         ledger = self.gate.ledger
         for proposal in drained if len(drained) > 1 else ():
             if rules.refusal(ledger, replace(proposal, kind=Kind.DRAINING)):
@@ -146,7 +152,7 @@ class _Advancer:
             actions.after_request(outcomes, one, record)
         elif obstacle := self._obstacle(work):
             self._keep(work, record, obstacle)
-        elif not record.has_no_traffic and (unread := drain.unread_pool(self._context, one.member)):
+        elif unread := drain.unread_pool(self._context, one.member):
             outcomes.add(one, record, Stage.DRAINING, unread)
         else:
             self._drain_and_act(replace(work, record=record))

@@ -174,6 +174,8 @@ class _Drainer:
         is_out = has_begun and drain.is_out_of_service(context, one.member)
         if is_short and not is_out and context.health[one.member.name] is not Answer.NO:
             return _RETURNING
+        if unread := drain.unread_pool(context, one.member):
+            return unread
         length = (
             0
             if before and before.has_no_traffic

@@ -13,7 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
-from controller.core.disruption.work import awaits_drain, is_drained_by_others, substitutes_in
+from controller.core.disruption.work import awaits_drain, can_be_undrained, substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -50,7 +50,7 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) 
         **{
             work.member.name: context.health[work.member.name]
             for work in works
-            if work.can_be_undrained
+            if can_be_undrained(context, work)
             or _is_repeated(context, work)
             or (work.record.drained_at and awaits_drain(context, work.member, work.record))
         },
@@ -68,11 +68,10 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) 
         if context.serving[member.name] is not Answer.YES
         and _is_lasting(context, member, uncreated)
     }
-    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _taken_out_by_others(context))
     return replace(
         ledger,
         context=context,
-        counts=counts.not_awaiting(lasting),
+        counts=ledger.counts.not_awaiting(lasting),
         sizes=sizes,
         out_of_service=tuple(_out_of_service(context)),
         short_domains=frozenset(_short_domains(context, draft)),
@@ -90,20 +89,6 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) 
             context, find_candidates(context)[name], leaving
         ),
     )
-
-
-def _taken_out_by_others(context: PlanningContext) -> set[str]:
-    """Return the marked VMs that lack only their connections.
-
-    The floor keeps them as if they served. Otherwise their drain could begin only to be undone, which gives them connections again.
-    """
-    marked = (work.member for work in marking.select(context).active)
-    return {
-        vm.name
-        for vm in marked
-        if is_drained_by_others(context, vm) and drain.is_needed(context, vm)
-        if context.health[vm.name] is Answer.YES
-    }
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:

@@ -8,7 +8,7 @@ import pytest
 
 from providers.errors import Transient
 from providers.traffic import TrafficChange
-from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
+from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool, record_drain
 from tests.harness.running_fleet import NEW, RunningFleet, quick, template, vm
 
 pytestmark = pytest.mark.slow
@@ -75,7 +75,7 @@ def test_maintenance_waits_quietly(kind: str) -> None:
     assert is_at_rest(web)
 
 
-@pytest.mark.parametrize("edit", [{"operations": RESTART_ALL}, {"image": NEW}])
+@pytest.mark.parametrize("edit", [{"operations": RESTART_ALL}, {"image": NEW}, {"replicas": 2}])
 def test_refused_work_leaves_vms_down(edit: dict[str, Any]) -> None:
     """Work for which too few VMs serve does not give a VM the connections that somebody else has stopped."""
     web = with_vms_down(vm(2), vm(3), **WITHOUT_SURGE["slots"])
@@ -85,10 +85,28 @@ def test_refused_work_leaves_vms_down(edit: dict[str, Any]) -> None:
     assert web.stalled == "Availability"
 
 
-def test_unread_pool_begins_no_drain() -> None:
+def test_scale_in_takes_vms_that_are_down() -> None:
+    """If enough others serve, a scale-in deletes the VMs that are Down."""
+    web = with_vms_down(vm(1), vm(2))
+    web.edit(replicas=1)
+    web.converge()
+    assert set(web.vms) == {vm(3)}
+
+
+def test_requested_drain_gives_no_connections() -> None:
+    """A person's drain of a VM that is Down is carried out, however few others serve."""
+    web = with_vms_down(vm(2), vm(3))
+    record_drain(web, vm(2))
+    web.run(30)
+    assert is_at_rest(web)
+    assert web.stalled == "InstancesDrained"
+
+
+@pytest.mark.parametrize("edit", [{"operations": RESTART_ALL}, {"replicas": 2}])
+def test_unread_pool_begins_no_drain(edit: dict[str, Any]) -> None:
     """A pass that cannot read the backend pool does not take the VMs that are Down for serving ones."""
     web = with_vms_down(vm(2), vm(3), **WITHOUT_SURGE["slots"])
-    web.edit(operations=RESTART_ALL)
+    web.edit(**edit)
     web.run(10)
     web.provider = FailingPool(web.provider, on_reading=Transient("InternalServerError", "500"))
     web.run(20)
