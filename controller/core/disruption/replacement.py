@@ -17,17 +17,11 @@ from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
 from controller.core.disruption.quarantine import keep_failed
 from controller.core.disruption.remaining_budget import NO_LOCKS
-from controller.core.disruption.work import (
-    awaits_drain,
-    can_be_undrained,
-    is_committed,
-    is_under_way,
-    successors,
-)
+from controller.core.disruption.work import awaits_drain, is_committed, is_under_way, successors
 from controller.core.gate import floor, rules
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
-from controller.core.gate.work import ledger_for_work, missing_early
+from controller.core.gate.work import can_be_undrained, ledger_for_work, missing_early
 from controller.core.model.availability import Answer
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import PLANNED_RESTARTS, Blocked, Prevented, Reason

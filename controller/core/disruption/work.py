@@ -40,15 +40,6 @@ class Work:
         return self.candidate.member
 
 
-def can_be_undrained(context: PlanningContext, work: Work) -> bool:
-    """Whether a VM is out of service only by a drain that the gate may undo. A change in place never passes the gate."""
-    record = work.record
-    is_decided = record.acted_at or record.has_lasting_drain or record.action is Action.UPDATE
-    has_no_connections = record.drained_at and work.member.name in _without_traffic(context)
-    is_out_as_asked = record.is_drain_wanted and has_no_connections
-    return record.has_no_traffic and not (is_decided or is_out_as_asked)
-
-
 def is_committed(record: DisruptionRecord) -> bool:
     """Whether a VM was taken out of service or is being changed, or its drain is recorded."""
     return record.acted_at is not None or (

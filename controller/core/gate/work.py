@@ -13,7 +13,7 @@ from controller.core.disruption.candidate import Effect
 from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import without_traffic
 from controller.core.disruption.remaining_budget import NO_SURGE
-from controller.core.disruption.work import awaits_drain, can_be_undrained, substitutes_in
+from controller.core.disruption.work import awaits_drain, substitutes_in
 from controller.core.gate import rounds, successor
 from controller.core.gate.ledger import TemplateOnTrial, open_ledger
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
@@ -89,6 +89,18 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) 
             context, find_candidates(context)[name], leaving
         ),
     )
+
+
+def can_be_undrained(context: PlanningContext, work: Work) -> bool:
+    """Whether a VM is out of service only by a drain that the gate may undo.
+
+    A change in place never passes the gate, and a person's drain stands once its VM gets no connections, whoever stopped them.
+    """
+    record = work.record
+    is_decided = record.acted_at or record.has_lasting_drain or record.action is Action.UPDATE
+    is_asked = record.is_drain_wanted and record.drained_at is not None
+    is_out_as_asked = is_asked and drain.is_out_of_service(context, work.member)
+    return record.has_no_traffic and not (is_decided or is_out_as_asked)
 
 
 def _is_repeated(context: PlanningContext, work: Work) -> bool:

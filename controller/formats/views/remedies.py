@@ -70,7 +70,7 @@ PREVENTED: Mapping[Prevented, str] = {
     Prevented.COOLDOWN: "wait",
     Prevented.SWITCHED_OFF: f"use {suggest('start', FLEET, VM)}, or {suggest('drain --cancel', FLEET, VM)}",
     Prevented.DRAINING: "wait for the hooks and the drain timeout",
-    Prevented.DRAIN_STUCK: "let the VM's work end, repair or define the hook, or allow the identity to change the backend pool",
+    Prevented.DRAIN_STUCK: "let the VM's work end, repair or define the hook, or resolve the error of the backend pool, such as a missing permission",
     Prevented.IN_PROGRESS: "wait until the VM serves again",
     Prevented.REFUSED: "remove the cause that Azure names, such as a missing right or a lock",
     Prevented.REPAIR_FAILED: f"repair the VM yourself, or replace it with {suggest('replace', FLEET, VM)}",

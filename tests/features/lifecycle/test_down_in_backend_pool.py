@@ -111,3 +111,24 @@ def test_unread_pool_begins_no_drain(edit: dict[str, Any]) -> None:
     web.provider = FailingPool(web.provider, on_reading=Transient("InternalServerError", "500"))
     web.run(20)
     assert is_at_rest(web)
+
+
+def test_second_backend_pool_keeps_a_vm() -> None:
+    """The drains of VMs that are Down in one backend pool do not take the last VM of another one."""
+    with_two = template()
+    with_two["network"]["loadBalancerBackendPools"] = [BACKEND, f"{BACKEND}2"]
+    web = with_vms_down(vm(1), vm(2), replicas=2, template=with_two)
+    for name in (vm(1), vm(2)):
+        record_drain(web, name)
+        web.run(5)
+    assert len(set(web.names("drain"))) < 2
+
+
+def test_request_does_not_end_admin_state() -> None:
+    """A VM stays Down in a scale-in when the replacement of another one makes the probes of the backend pool count."""
+    web = with_vms_down(vm(2), vm(3), update=quick(steps=[]))
+    web.edit(replicas=2)
+    web.run(5)
+    web.ask(vm(2))
+    web.run(15)
+    assert not web.sent("restore")

@@ -9,6 +9,7 @@ import pytest
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.operations import PowerOperation, TagChange
+from providers.simulated.world.scenario import Call, CallFailure, CallFault
 from tests.harness.running_fleet import RunningFleet, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
@@ -105,3 +106,15 @@ def test_named_vm_is_the_surplus(named: str) -> None:
     web.edit(replicas=4, scaleIn={"remove": [named]})
     web.run(30)
     assert web.names("delete") == [vm(5)]
+
+
+def test_failed_deallocation_is_repeated() -> None:
+    """An unhealthy surplus VM is deallocated although the first requests for that fail."""
+    web = ScalingFleet(3, autoscale=autoscale(3, 3), scaleIn={"how": "Deallocate"})
+    web.missing = 1
+    web.skip(70)
+    web.region.make_unhealthy(vm(1))
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.SERVER_ERROR, times=3),))
+    web.edit(autoscale=autoscale(2, 2))
+    web.converge()
+    assert set(web.names("deallocate")) == {vm(1)}
