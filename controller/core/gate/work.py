@@ -260,7 +260,10 @@ def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate 
     is_young = members.may_have_broken_template(member, context.now)
     is_substitute = member.instance.tags.get(REPLACES) in context.pools
     is_outdated_and_kept = (
-        candidate and candidate.reason is Reason.DRIFTED and candidate.effect >= Effect.FORBIDS
+        candidate
+        and candidate.reason is Reason.DRIFTED
+        and candidate.effect >= Effect.FORBIDS
+        and not _is_next(context, candidate)
     )
     return is_young and (is_substitute or not is_outdated_and_kept)
 

@@ -8,9 +8,11 @@ import pytest
 
 from controller.core.model import tags
 from controller.spec.values import Action
-from providers.base import PowerOperation, Priority
+from providers.base import Health, PowerOperation, Priority
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
+from tests.harness.tangled_fleet import set_health
+from tests.harness.watched_fleet import SILENCE, WatchedFleet
 
 pytestmark = pytest.mark.slow
 
@@ -189,3 +191,21 @@ def test_substitute_does_not_excuse_itself() -> None:
     web.edit(pools=[first, second])
     web.run(20)
     assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+def test_late_request_lowers_no_floor() -> None:
+    """A silent, outdated VM that only a late creation request keeps for some minutes does not count as missing for good."""
+    update = quick(steps=[], maxSurge=2, progressDeadlineMinutes=4)
+    spec = {"update": update, "repair": {"graceMinutes": 1}, **pools(front=3, back=0)}
+    web = WatchedFleet("create", SILENCE, **spec)
+    web.edit(drain=None, **pools(front=3, back=1))
+    web.one_pass()
+    web.azure.kind = ""
+    web.until(lambda: web.sent("install"))
+    set_health(web, vm(4), Health.UNKNOWN)
+    web.edit(**pools(NEW, front=3, back=1))
+    web.run(1)
+    assert "OpenSerial" in web.waits
+    web.converge()
+    assert web.images == {NEW: 4}
+    assert min(request.serving for request in web.sent("delete") if request.name != vm(4)) >= 4
