@@ -283,13 +283,17 @@ class PlanningContext:
             for inner in topology.inner
         }
         active: Counter[str] = Counter()
+        drained = {
+            name for name, record in self.disruption_records.items() if record.is_drain_wanted
+        }
         # As ``cell_of``, which takes longer than all the rest.
         alike = Counter(
             (
                 one.instance.priority,
                 topology.domain_of(one),
                 topology.inner_of(one),
-                one.is_normal or classify(one.instance, self.now) is Phase.RUNNING,
+                one.name not in drained
+                and (one.is_normal or classify(one.instance, self.now) is Phase.RUNNING),
             )
             for one in self.members_of(pool, members)
         )

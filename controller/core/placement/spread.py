@@ -80,7 +80,7 @@ class Layout:
         eligible: The domains over which VMs are spread.
         weights: Weight of each domain; 1 if missing.
         others: Number of VMs of other pools in each domain.
-        active: Number of running VMs of this pool in each domain.
+        active: Number of VMs of this pool in each domain that run, and whose drain no person has asked for.
         order: Rank of each domain, for domains that are otherwise equal.
         regular_leaving: Number of Regular VMs that are being replaced in each domain.
     """

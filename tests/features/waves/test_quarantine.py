@@ -306,3 +306,19 @@ def test_failing_drain_hides_no_approval(call: Call, error: CallFailure) -> None
     web.scenario(failures=(CallFault(call, error, times=9999),))
     web.stalls_of_single_passes(12)
     assert web.stalled == "ApprovalNeeded"
+
+
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_new_vm_joins_the_drained_one(number: int) -> None:
+    """A VM that is added during the drain for a quarantine gets that zone, so the spread is even if the count falls again."""
+    web = RunningFleet(
+        hooks={"jobs": HookResult.PENDING}, drain={"timeoutMinutes": 10, "hooks": ["jobs"]}
+    )
+    web.missing = 1
+    request_quarantine(web, vm(number), hours=48)
+    web.run(2)
+    web.edit(replicas=4)
+    web.run(3)
+    web.edit(replicas=3)
+    web.converge()
+    assert sorted(web.vms[name].zone for name in web.serving) == ["1", "2", "3"]
