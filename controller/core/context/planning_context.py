@@ -283,7 +283,8 @@ class PlanningContext:
             for inner in topology.inner
         }
         active: Counter[str] = Counter()
-        drained = {
+        # These may be about to leave, so their zone is the best of equal ones for a new VM.
+        to_drain = {
             name for name, record in self.disruption_records.items() if record.is_drain_wanted
         }
         # As ``cell_of``, which takes longer than all the rest.
@@ -292,15 +293,15 @@ class PlanningContext:
                 one.instance.priority,
                 topology.domain_of(one),
                 topology.inner_of(one),
-                one.name not in drained
+                one.name not in to_drain
                 and (one.is_normal or classify(one.instance, self.now) is Phase.RUNNING),
             )
             for one in self.members_of(pool, members)
         )
-        for (priority, domain, inner, is_running), number in alike.items():
+        for (priority, domain, inner, is_active), number in alike.items():
             cell = Cell(priority, domain, inner)
             counts[cell] = counts.get(cell, 0) + number
-            active[domain] += number * is_running
+            active[domain] += number * is_active
         return Layout(
             counts=counts,
             eligible=topology.eligible,

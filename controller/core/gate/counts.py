@@ -213,9 +213,9 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
 def _lacks_only_connections(context: PlanningContext, member: Member) -> bool:
     """Whether somebody else has set a healthy VM to Down. A drain that the floor undoes would give it connections again."""
     found = context.availability[member.name]
-    # A backend pool shows no VM as healthy that is Down.
-    is_unproven = found.source is AvailabilitySource.BACKEND_HEALTH
-    is_healthy = found.is_available or (is_unproven and member.name not in context.unreached)
+    # A backend pool never reports a VM that is Down as healthy.
+    awaits_probe = found.source is AvailabilitySource.BACKEND_HEALTH
+    is_healthy = found.is_available or (awaits_probe and member.name not in context.unreached)
     return is_healthy and context.fleet.drain is not None and is_drained_by_others(context, member)
 
 

@@ -263,9 +263,14 @@ def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate 
         candidate
         and candidate.reason is Reason.DRIFTED
         and candidate.effect >= Effect.FORBIDS
-        and not _is_next(context, candidate)
+        and not _is_only_delayed(candidate)
     )
     return is_young and (is_substitute or not is_outdated_and_kept)
+
+
+def _is_only_delayed(candidate: Candidate) -> bool:
+    """Whether a VM waits for a late creation request, which takes only some minutes."""
+    return candidate.obstacle is not None and candidate.obstacle.reason is Prevented.OPEN_SERIAL
 
 
 def _is_next(context: PlanningContext, candidate: Candidate) -> bool:
@@ -275,8 +280,7 @@ def _is_next(context: PlanningContext, candidate: Candidate) -> bool:
         Prevented.GRACE_PERIOD,
         Prevented.COOLDOWN,
     }
-    # A late creation request delays the deletion of a VM only for some minutes.
-    is_delayed = waits_for is Prevented.OPEN_SERIAL
+    is_delayed = _is_only_delayed(candidate)
     record = context.disruption_records.get(candidate.member.name)
     continues = candidate.effect < Effect.FORBIDS and candidate.has_begun(record)
     return candidate.effect is Effect.NONE or repair_is_due_later or is_delayed or continues
