@@ -366,6 +366,15 @@ def _has_disk_in_excluded_zone(it: Situation) -> bool:
     return any([zone] in zones for zone in it.fleet.placement.excluded)
 
 
+def _slots_exceed_open_zones(it: Situation) -> bool:
+    """Whether a VM is in a zone that is given up, and the caps of the other zones are too low for all slots."""
+    fleet, count = it.fleet, sum(fewest for _, fewest, _ in it.ranges)
+    cap = fleet.placement.cap(count)
+    zones = set(fleet.placement.zones) - fleet.placement.excluded - fleet.lost_zones
+    must_move = any(is_in_lost_zone(fleet, vm) for vm in it.now.members.values())
+    return must_move and cap is not None and count > cap * len(zones)
+
+
 def _successor_lacks_room(it: Situation) -> bool:
     pools = [
         pool
@@ -445,7 +454,9 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "OldSet": lambda it: _old_set_is_gone(it) or not any(most for *_, most in it.ranges),
     "UnknownMember": _has_strangers,
     "IdentityMismatch": lambda it: _has_strangers(it) or _has_slot_without_pool(it),
-    "SlotUnusable": lambda it: _has_strangers(it) or _has_disk_in_excluded_zone(it),
+    "SlotUnusable": lambda it: (
+        _has_strangers(it) or _has_disk_in_excluded_zone(it) or _slots_exceed_open_zones(it)
+    ),
     "OtherController": _has_other_controller,
     "TemplateUnknown": lambda it: it.world.may_lack_templates or _reimages_earlier_template(it),
     "NeedsReplacement": lambda it: (
