@@ -17,7 +17,7 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
 from controller.core.rollout.image_history import order
 from controller.core.rollout.progress import Pause, State
-from controller.spec.values import Action
+from controller.spec.values import Action, WhenUnsatisfiable
 from providers.base import Priority
 from providers.simulated.world import attachments
 from providers.simulated.world.lifecycle import Phase
@@ -367,12 +367,31 @@ def _has_disk_in_excluded_zone(it: Situation) -> bool:
 
 
 def _slots_exceed_open_zones(it: Situation) -> bool:
-    """Whether a VM is in a zone that is given up, and the caps of the other zones are too low for all slots."""
-    fleet, count = it.fleet, sum(fewest for _, fewest, _ in it.ranges)
-    cap = fleet.placement.cap(count)
-    zones = set(fleet.placement.zones) - fleet.placement.excluded - fleet.lost_zones
-    must_move = any(is_in_lost_zone(fleet, vm) for vm in it.now.members.values())
-    return must_move and cap is not None and count > cap * len(zones)
+    """Whether a VM is in a zone that is given up, and the other zones have no room for all slots."""
+    where, count = it.fleet.placement, sum(fewest for _, fewest, _ in it.ranges)
+    cap, zones = where.cap(count), set(where.zones) - where.excluded
+    must_move = any(is_in_lost_zone(it.fleet, vm) for vm in it.now.members.values())
+    exceeds_caps = cap is not None and count > cap * len(zones)
+    return must_move and (exceeds_caps or any(_pools_short_of_zones(it)))
+
+
+def _pools_short_of_zones(it: Situation) -> Iterator[tuple[Pool, int]]:
+    """Yield each pool that ``minDomains`` with ``Block`` leaves too little room without the lost zones, and that room."""
+    where = it.fleet.placement
+    zones = set(where.zones) - where.excluded
+    blocks = where.when_unsatisfiable is WhenUnsatisfiable.BLOCK
+    if it.fleet.lost_zones and blocks and len(zones) < where.min_domains:
+        room = where.max_skew * sum(where.weights.get(zone, 1) for zone in zones)
+        yield from ((pool, room) for pool, fewest, _ in it.ranges if fewest > room)
+
+
+def _has_filled_too_few_zones(it: Situation) -> bool:
+    """Whether a VM is missing, and a pool has used all room that ``minDomains`` leaves it."""
+    excluded = it.fleet.placement.excluded
+    return it.lacks_vms and any(
+        sum(vm.zone not in excluded for vm in it.members_of(pool).values()) >= room
+        for pool, room in _pools_short_of_zones(it)
+    )
 
 
 def _successor_lacks_room(it: Situation) -> bool:
@@ -445,7 +464,7 @@ TRUE_IF: Mapping[str, Callable[[Situation], bool]] = {
     "ApprovalNeeded": lambda it: it.has_surplus or it.has_remains_of_removed_pool,
     "Quota": _has_no_quota,
     "NoCapacity": _is_full,
-    "Spread": lambda it: _is_full(it) or _is_capped(it),
+    "Spread": lambda it: _is_full(it) or _is_capped(it) or _has_filled_too_few_zones(it),
     "Promise": lambda it: _is_full(it) or _is_capped(it) or _lacks_survivors(it),
     "DomainCap": _is_capped,
     "Locked": _is_locked,
