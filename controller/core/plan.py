@@ -245,6 +245,8 @@ PHASES = (
         "cancel a deletion that the spec no longer asks for",
         Mode.OBSERVE_ONLY | Mode.DELETING | Mode.NORMAL,
         fleet_deletion.cancel_deletion,
+        # A suspended fleet may be frozen too.
+        applies=lambda context: not context.fleet.is_frozen,
     ),
     PlanPhase(
         "report stuck deletions", Mode.DELETING | Mode.NORMAL, pending_deletions.report_stuck

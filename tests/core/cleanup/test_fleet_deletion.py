@@ -302,6 +302,13 @@ def test_cancelled_deletion_removes_mark(fleet: Fleet) -> None:
     assert made.steps == (MarkSet(Reason.TOMBSTONE_CANCELLED, why, marked=False),)
 
 
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_frozen_fleet_keeps_its_mark(*, is_suspended: bool) -> None:
+    """A suspension allows no change that the freeze of the fleet forbids."""
+    frozen = a_fleet(3, is_frozen=True, suspended=is_suspended)
+    assert planned(frozen, observed_fleet(since=DUE)).steps == ()
+
+
 def test_plan_hash_ignores_time() -> None:
     """A plan that marks the scale set has the same hash a minute later."""
     later = replace(observed_fleet(), observed_at=NOW + timedelta(minutes=1))
