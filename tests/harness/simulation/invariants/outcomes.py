@@ -360,10 +360,16 @@ def _lacks_survivors(it: Situation) -> bool:
 
 
 def _has_disk_in_excluded_zone(it: Situation) -> bool:
-    region, slots = it.world.region.world, it.world.checker.slot_parts
-    parts = (part for slot, own in slots.items() if slot[0] == it.fleet.ref.name for part, _ in own)
-    zones = [attachments.stored(region, part.lower()).get("zones") for part in parts]
-    return any([zone] in zones for zone in it.fleet.placement.excluded)
+    """Whether a disk ties its slot to a zone without new VMs. One that may be copied or given up does not."""
+    region, identity = it.world.region.world, it.fleet.identity
+    return any(
+        attachments.stored(region, part.lower()).get("zones") == [zone]
+        for (name, pool, number), parts in it.world.checker.slot_parts.items()
+        if name == it.fleet.ref.name
+        for zone in it.fleet.placement.excluded
+        if not (identity and identity.leaves(f"{pool}/{number}".lstrip("/"), zone))
+        for part, _ in parts
+    )
 
 
 def _slots_exceed_open_zones(it: Situation) -> bool:
