@@ -54,7 +54,7 @@ class ServingCounts:
         present: Number of VMs that certainly serve (YES) and that run and may serve (UNKNOWN), by pool; None is the fleet.
         unanswered: VMs whose deletion was requested and may still take effect, or never. ``present`` excludes them.
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
-        uncounted: VMs that do not count, but that the floor keeps as if they served, such as those that lack a power state or only
+        unseen: VMs that do not count, but that the floor keeps as if they served, such as those that lack a power state or only
             their connections, or are being patched.
         starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
@@ -69,7 +69,7 @@ class ServingCounts:
     present: Mapping[tuple[str | None, Answer], int]
     unanswered: frozenset[str] = frozenset()
     with_unanswered: Mapping[tuple[str | None, Answer], int] = field(default_factory=dict)
-    uncounted: frozenset[str] = frozenset()
+    unseen: frozenset[str] = frozenset()
     starting: Mapping[str, frozenset[str]] = field(default_factory=dict)
     unreached: Mapping[str | None, frozenset[str]] = field(default_factory=dict)
     doubted: frozenset[str] = frozenset()
@@ -86,8 +86,8 @@ class ServingCounts:
     ) -> Blocked | None:
         """Return that without a VM fewer than ``least`` are left, in a count that it belongs to."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
-        is_uncounted = member.name in self.uncounted
-        serves = Answer.YES if is_uncounted else self.serving[member.name]
+        is_unseen = member.name in self.unseen
+        serves = Answer.YES if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)
             left_out = self._no_substitutes(member.name, pool) if answer is Answer.UNKNOWN else 0
@@ -95,7 +95,7 @@ class ServingCounts:
             if member.name not in (unreached := self.unreached.get(pool, ())):
                 present -= len(unreached)
             # A VM that does not count itself needs one other less.
-            if present + is_uncounted <= desired:
+            if present + is_unseen <= desired:
                 words = _words(pool, answer, present, desired, left_out)
                 return Blocked(Prevented.AVAILABILITY, words)
         return None
@@ -117,7 +117,7 @@ class ServingCounts:
             present,
             self.unanswered,
             every,
-            self.uncounted,
+            self.unseen,
             starting,
             {where: names - {name} for where, names in self.unreached.items()},
             self.doubted,
@@ -156,12 +156,12 @@ class ServingCounts:
             return 0
         others = [vm for where, names in self.starting.items() if where != own for vm in names]
         # A VM in doubt waits for none that is late: that one may be waiting for its place in the budget.
-        is_in_doubt = self.serving[name] is Answer.UNKNOWN and name not in self.uncounted
+        is_in_doubt = self.serving[name] is Answer.UNKNOWN and name not in self.unseen
         return len(self.in_time.intersection(others) if is_in_doubt else others)
 
     def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:
         """Return the counts that include a VM: those of its pool and of the fleet."""
-        return () if name in self.uncounted else _counts(self.pools[name], self.serving[name])
+        return () if name in self.unseen else _counts(self.pools[name], self.serving[name])
 
 
 @lru_cache(maxsize=256)
@@ -176,18 +176,18 @@ def count_serving(context: PlanningContext, members: Sequence[Member]) -> Servin
     if not (context.fleet.quorum or context.fleet.identity):
         serving |= dict.fromkeys(context.unreached & serving.keys(), Answer.NO)
     pools = {name: pool.name for name, pool in context.pools.items()}
-    uncounted = frozenset(
+    unseen = frozenset(
         one.name
         for one in members
         if (serving[one.name] is Answer.UNKNOWN and _is_hidden(context, one))
         or (serving[one.name] is Answer.NO and _lacks_only_connections(context, one))
     )
-    empty = ServingCounts(serving, pools, {}, unanswered, uncounted=uncounted)
+    empty = ServingCounts(serving, pools, {}, unanswered, unseen=unseen)
     every = Counter(key for name in serving for key in empty.counts(name))
     leaving = Counter(key for name in unanswered & serving.keys() for key in empty.counts(name))
     present = {key: number - leaving[key] for key, number in every.items()}
     unsure = [one for one in members if serving[one.name] is Answer.UNKNOWN]
-    counted = [one for one in unsure if one.name not in uncounted and one.name not in unanswered]
+    counted = [one for one in unsure if one.name not in unseen and one.name not in unanswered]
     starting = _starting(context, counted) if len(context.fleet.pools) > 1 else {}
     states = {one.name: context.availability[one.name] for one in counted}
     not_up = {name: state for name, state in states.items() if state.source not in _OUTSIDE_THE_VM}

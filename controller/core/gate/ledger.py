@@ -173,7 +173,7 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     # The floor keeps an interrupted VM as if it served. Otherwise the scale-in could delete any VM that a restart, with its lower
     # floor, has taken out, or would take over its drain only to undo it.
     interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
-    counts = replace(ledger.counts, uncounted=ledger.counts.uncounted | interrupted)
+    counts = replace(ledger.counts, unseen=ledger.counts.unseen | interrupted)
     # A VM and its successor count once. Otherwise a VM that serves, or soon will, could go in place of one that is down.
     successors = {vm.instance.tags.get(REPLACES): vm.name for vm in counted}
     for member in (vm for vm in replaced if vm.name in successors):

@@ -269,7 +269,7 @@ def _last_proven(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     has_room = not context.fleet.identity and 0 < pool.count < ledger.sizes[pool.name] + freed
 
     def works(name: str) -> bool:
-        return context.health[name] is Answer.YES or name in ledger.counts.uncounted
+        return context.health[name] is Answer.YES or name in ledger.counts.unseen
 
     if trial is None or not (has_room and works(member.name)):
         return None
