@@ -420,9 +420,11 @@ def _has_slot_without_pool(it: Situation) -> bool:
 
 
 def _keeps_unwanted_vm(it: Situation) -> bool:
-    """Whether a protected VM may be surplus, or a person has asked for its replacement."""
+    """Whether a protected VM may be surplus, or a person has asked for its replacement or a new OS disk."""
     kept = it.protected | it.now.held
-    is_asked = any((name, Action.REPLACE) in it.world.checker.asked for name in kept)
+    asked = it.world.checker.asked
+    is_asked = any((name, Action.REPLACE) in asked for name in kept)
+    is_asked |= any((name, Action.REIMAGE) in asked for name in kept & _awaiting_reimage(it))
     is_asked |= any(
         is_in_lost_zone(it.fleet, it.now.vms[name]) for name in kept & it.now.vms.keys()
     )
@@ -440,11 +442,15 @@ def _may_not_replace(it: Situation) -> bool:
     return it.fleet.update.replace == "Never" and bool(has_work)
 
 
+def _awaiting_reimage(it: Situation) -> set[str]:
+    records = it.now.disruption_records.items()
+    return {name for name, record in records if record.action is Action.REIMAGE and record.waits}
+
+
 def _reimages_earlier_template(it: Situation) -> bool:
     """Whether a person's reimage needs a template that a spec without ``update`` has not kept."""
     are_kept = all(spec.update.rolling for spec in it.world.specs_of(it.fleet.ref))
-    records = it.now.disruption_records.items()
-    waiting = {name for name, record in records if record.action is Action.REIMAGE and record.waits}
+    waiting = _awaiting_reimage(it)
     return not are_kept and any(
         name in waiting and version_of(vm) != version_in(pool)
         for pool in it.fleet.pools
