@@ -275,3 +275,9 @@ class Blocked:
     optional: bool = False
     stalls: bool = False
     passes: bool = False
+
+    @property
+    def message(self) -> str:
+        """The detail, after the name of the VM if it does not give that."""
+        needs_name = self.instance and self.instance not in self.detail
+        return f"{self.instance}: {self.detail}" if needs_name else self.detail

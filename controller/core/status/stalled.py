@@ -110,7 +110,7 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
         if (has_no_end or blocked.stalls) and not _may_be_cleared(
             blocked, plan, continues=continues
         ):
-            yield blocked.reason.value, _with_subject(blocked)
+            yield blocked.reason.value, blocked.message
     if continues:
         mismatches = [
             found
@@ -191,10 +191,3 @@ def _stuck_reason(plan: Plan, rollout: PoolRollout) -> str:
     usual = forbidden.value if forbidden in own else ROLLOUT_STUCK
     of_vms = next((reason.value for reason in _STUCK_WAITS if reason in reasons), usual)
     return _STUCK_CAUSES.get(rollout.cause, of_vms)
-
-
-def _with_subject(blocked: Blocked) -> str:
-    """Return the words of an obstacle, after the name of its VM if they cannot be understood without it."""
-    is_about_vm = blocked.reason is Prevented.CANNOT_DEALLOCATE or "it" in blocked.detail.split()
-    needs_name = blocked.instance and is_about_vm and blocked.instance not in blocked.detail
-    return f"{blocked.instance}: {blocked.detail}" if needs_name else blocked.detail

@@ -327,7 +327,7 @@ def _blocked_by(
     if not found:
         return Condition(name, ConditionStatus.FALSE, "Clear", otherwise)
     more = f" (and {len(found) - 1} more)" if len(found) > 1 else ""
-    return Condition(name, ConditionStatus.TRUE, found[0].reason.value, found[0].detail + more)
+    return Condition(name, ConditionStatus.TRUE, found[0].reason.value, found[0].message + more)
 
 
 if not TYPE_CHECKING:  # a type checker would accept any name

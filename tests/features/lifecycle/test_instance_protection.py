@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from providers.simulated.world.records import DeletedInstance
 from tests.features.cost.priced import OTHER, PricedFleet
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 pytestmark = pytest.mark.slow
 
@@ -70,3 +73,14 @@ def test_protected_vm_frees_no_money(counts: dict[str, int], kept: int) -> None:
 
     assert (len(web.serving), len(web.sent("create"))) == (3, 2 - kept)
     assert web.stalled
+
+
+@pytest.mark.parametrize("keep", [protect, RunningFleet.hold, RunningFleet.lock])
+def test_stall_names_the_vm(keep: Callable[[RunningFleet, str], None]) -> None:
+    """If a requested replacement is forbidden, the condition Stalled says for which VM."""
+    web = RunningFleet()
+    web.ask(vm(2))
+    keep(web, vm(2))
+    web.until(lambda: web.stalled)
+    (stalled,) = (found for found in web.last.status.conditions if found.type == "Stalled")
+    assert stalled.message.startswith(f"{vm(2)}: ")
