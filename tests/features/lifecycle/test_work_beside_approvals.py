@@ -1,0 +1,38 @@
+"""Replacements while a scale-in waits for its approval."""
+
+from __future__ import annotations
+
+import pytest
+
+from providers.base import Health
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
+from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
+from tests.harness.slot_fleet import SlotFleet
+from tests.harness.tangled_fleet import set_health
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("surge", [0, 1])
+@pytest.mark.parametrize("is_one_down", [False, True])
+def test_rollout_makes_no_room_for_adoption(surge: int, *, is_one_down: bool) -> None:
+    """A rollout with ``maxUnavailable`` deletes no VM in whose place an adopted one would stay without approval."""
+    web = RunningFleet(update=quick(steps=[], maxSurge=surge, maxUnavailable=1))
+    create_by_hand(web, "anna", "1", {})
+    if is_one_down:
+        set_health(web, vm(3), Health.UNHEALTHY)
+    web.edit(NEW, adopt=["anna"])
+    web.run(20)
+    assert (web.stalled, web.names("delete")) == ("ApprovalNeeded", [])
+    web.approve()
+    web.until(lambda: (len(web.vms), web.images[NEW]) == (3, 2))
+
+
+def test_wanted_slot_is_replaced() -> None:
+    """A slot that stays gets a new VM on request while the removal of the others is not approved."""
+    web = SlotFleet(replicas=15)
+    web.ceiling = lambda: 15
+    web.edit(replicas=3)
+    web.ask(vm(1))
+    web.run(20)
+    assert (web.stalled, web.names("delete"), len(web.vms)) == ("ApprovalNeeded", [vm(1)], 15)
