@@ -28,7 +28,7 @@ class Gate:
 
     def __init__(self, draft: PlanDraft, ledger: Ledger) -> None:
         self._draft = draft
-        self.ledger = reduce(Ledger.after, draft.admitted.values(), ledger)
+        self.ledger = reduce(Ledger.after_earlier_phase, draft.admitted.values(), ledger)
 
     @classmethod
     def for_clean_up(cls, context: PlanningContext, draft: PlanDraft) -> Gate:

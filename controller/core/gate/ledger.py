@@ -14,6 +14,7 @@ from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import REPAIRS, Reason
 from controller.core.model.tags import REPLACES
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.scaling import last_proven, substitutes
 from controller.spec.values import Action
 
@@ -115,6 +116,15 @@ class Ledger:
             else self.promises,
             out_of_service=self.out_of_service + (member,) * self._is_a_change(proposal),
         )
+
+    def after_earlier_phase(self, proposal: Proposal) -> Ledger:
+        """Like ``after``, but the victim of a scale-in that waits for approval stays a member of its pool and of the voting group.
+
+        The floor is that of the edit, so it does not count this VM.
+        """
+        after = self.after(proposal)
+        stays = proposal.kind is Kind.SCALE_IN and is_scale_in_unapproved(self.context)
+        return replace(after, sizes=self.sizes, voting_group=self.voting_group) if stays else after
 
     def _is_a_change(self, proposal: Proposal) -> bool:
         """Whether other work has to wait for this one: it takes a voter, or a VM that served before its drain."""

@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.gate.ledger import Ledger
     from controller.core.gate.proposal import Proposal
-    from controller.core.model.observed import Member
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +83,7 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
         return None if is_given else Blocked(Prevented.APPROVAL, f"{proposal.why}, so it is kept")
     if not (proposal.deletes and is_scale_in_unapproved(context)):
         return None
+    pool = context.pools[name].name
     # The floor is that of the edit, so it does not keep a VM until its successor serves.
     successor = successors(context).get(name)
     is_replaced = successor is not None and (
@@ -91,21 +91,14 @@ def _approved(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     )
     # Without the adopted VM, the surplus would look like that of a scale-in which needs no approval.
     is_cause = adoption.surplus(context) and adoption.is_added(context, proposal.member)
-    if (is_replaced and not is_cause) or not _is_surplus(ledger, proposal.member):
+    if context.fleet.identity:
+        is_surplus = has_surplus_slot(context.fleet, proposal.member.instance)
+    else:
+        is_surplus = ledger.sizes[pool] > ledger.wanted[pool]
+    if (is_replaced and not is_cause) or not is_surplus:
         return None
     words = "it is kept because the deletion of surplus VMs is not approved"
     return Blocked(Prevented.APPROVAL, words)
-
-
-def _is_surplus(ledger: Ledger, member: Member) -> bool:
-    """Whether no VM would be created for this one, while a scale-in waits for its approval."""
-    fleet, pools = ledger.context.fleet, ledger.context.pools
-    pool = pools[member.name]
-    # The ledger lacks the victims of that scale-in. But they stay, and without slots one of them would take this place.
-    victims = (name for name, earlier in ledger.admitted.items() if earlier.kind is Kind.SCALE_IN)
-    staying = 0 if fleet.identity else sum(pools.get(name) is pool for name in victims)
-    has_too_many = ledger.sizes[pool.name] + staying > ledger.wanted[pool.name]
-    return has_too_many or has_surplus_slot(fleet, member.instance)
 
 
 def _serves_now(ledger: Ledger, name: str) -> bool:

@@ -36,3 +36,29 @@ def test_wanted_slot_is_replaced() -> None:
     web.ask(vm(1))
     web.run(20)
     assert (web.stalled, web.names("delete"), len(web.vms)) == ("ApprovalNeeded", [vm(1)], 15)
+
+
+def test_wanted_slot_is_repaired() -> None:
+    """A dead VM of a slot that stays is replaced, although the scale-in that waits for approval needs a surplus VM until then."""
+    web = SlotFleet(replicas=15, repair={"actions": ["Replace"], "graceMinutes": 1})
+    web.ceiling = lambda: 15
+    web.skip(70)
+    web.edit(replicas=3)
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.run(20)
+    assert (web.stalled, web.names("delete"), len(web.serving)) == ("ApprovalNeeded", [vm(1)], 15)
+
+
+def test_dead_victim_stays_a_voter() -> None:
+    """Of four voters, no healthy one is restarted while the deletion of a dead one waits for approval."""
+    web = RunningFleet(quorum={}, update=quick())
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna"])
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.edit(operations=[{"id": "patch", "do": "Restart", "members": "all"}])
+    web.missing = 1
+    web.run(15)
+    assert (web.stalled, web.names("restart", "delete")) == ("ApprovalNeeded", [])
+    web.approve()
+    web.until(lambda: web.sent("restart"))
+    assert vm(2) not in web.vms
