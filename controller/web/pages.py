@@ -409,7 +409,9 @@ def _troubles(card: FleetCard) -> list[str]:
         *(blocked_sentences(card.plan) if card.plan else ()),
         *(card.report.error_messages if card.report else ()),
     ]
-    said = " ".join([card.health.message, *found])
+    # A condition words a blocked change differently from the list.
+    listed = (blocked.message for blocked in (card.plan.blocked if card.plan else ()))
+    said = " ".join([card.health.message, *found, *listed])
     for one in card.state.conditions:
         is_fine_if_true = one.type in {"SpreadSatisfied", ACTIVE}
         is_bad = one.status is (ConditionStatus.FALSE if is_fine_if_true else ConditionStatus.TRUE)

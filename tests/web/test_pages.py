@@ -320,3 +320,11 @@ def test_page_of_5000_vms_is_small() -> None:
         setup.add(other)
         setup.store.update_fleet(key_of(other), report=report, last_plan_report=report)
     assert len(PAGES.index(setup.store.view(), NOW).encode()) < 200_000
+
+
+@pytest.mark.slow
+def test_lock_is_listed_once() -> None:
+    """The page of a fleet does not repeat a blocked deletion as the condition Locked."""
+    page = PAGES.fleet(mixed_fleets().store.view(), NOW, "queue")
+    assert "CanNotDelete lock on the VM" in page
+    assert "<li>Locked: " not in page

@@ -313,7 +313,13 @@ def _frozen(fleet: Fleet, plan: Plan) -> Condition:
 
 def _with_waits(plan: Plan) -> list[Blocked]:
     """The blocked changes, and what the work on VMs waits for: the VM of a slot is kept while no other could be created."""
-    return [*plan.blocked, *(one.waits for one in plan.disruptions if one.waits)]
+    listed = {(blocked.instance, blocked.reason) for blocked in plan.blocked}
+    waits = (
+        work.waits
+        for work in plan.disruptions
+        if work.waits and (work.instance, work.waits.reason) not in listed
+    )
+    return [*plan.blocked, *waits]
 
 
 def _blocked_by(

@@ -77,10 +77,11 @@ def test_protected_vm_frees_no_money(counts: dict[str, int], kept: int) -> None:
 
 @pytest.mark.parametrize("keep", [protect, RunningFleet.hold, RunningFleet.lock])
 def test_stall_names_the_vm(keep: Callable[[RunningFleet, str], None]) -> None:
-    """If a requested replacement is forbidden, the condition Stalled says for which VM."""
+    """If a requested replacement is forbidden, the conditions name that VM and count it once."""
     web = RunningFleet()
     web.ask(vm(2))
     keep(web, vm(2))
     web.until(lambda: web.stalled)
-    (stalled,) = (found for found in web.last.status.conditions if found.type == "Stalled")
-    assert stalled.message.startswith(f"{vm(2)}: ")
+    messages = {found.type: found.message for found in web.last.status.conditions}
+    assert messages["Stalled"].startswith(f"{vm(2)}: ")
+    assert messages["Locked"] == messages["Stalled"]
