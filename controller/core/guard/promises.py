@@ -49,9 +49,10 @@ def check(proposal: Proposal) -> Iterator[str]:
 
 
 def _marked(observed: Observed) -> set[str]:
-    """Return the VMs whose replacement has begun."""
+    """Return the VMs whose replacement has begun. A record with the reason ``c`` only undoes a drain."""
     records = disruption.read_records(observed).items()
-    return {name for name, text in records if text[0].islower() and text[1:2] != "/"}
+    begun = ((name, text) for name, text in records if text[0].islower() and text[0] != "c")
+    return {name for name, text in begun if text[1:2] != "/"}
 
 
 def _replacements(

@@ -244,6 +244,26 @@ def test_guard_counts_a_kept_vm() -> None:
     assert sorted(Counter(web.vms[name].zone for name in web.serving).values()) == [1, 2, 2]
 
 
+def test_guard_counts_an_undrained_vm() -> None:
+    """A VM may move to another zone while the drain of a second one, whose replacement was cancelled, is being undone."""
+    placement = {**THREE_ZONES, "maxSkew": 2}
+    web = Web(
+        replicas=5, update=quick(maxSurge=2), placement=placement, drain={"timeoutMinutes": 20}
+    )
+    web.edit(placement={**placement, "exclude": [web.vms[vm(1)].zone, web.vms[vm(2)].zone]})
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    web.ask(vm(2))
+    web.until(lambda: vm(7) in web.serving)
+    web.skip(30)
+    # The third VM takes over the surplus successor, so no scale-in interferes.
+    records = f"{web.disruption_records[vm(1)].text} 2c- 3a"
+    web.write_tags({**web.tags, tags.LEAVING: records})
+    web.edit(placement=THREE_ZONES)
+    web.one_pass()
+    assert web.names("delete") == [vm(1)]
+
+
 def test_guard_keeps_quorum_in_scale_in() -> None:
     """A plan that empties a zone breaks a rule of the guard if the VMs are voters."""
     web = Web(replicas=4)
