@@ -141,7 +141,13 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         finished = rollout_notes.without_stuck(context, finished)
 
     def context_without(gone: Collection[str]) -> PlanningContext:
-        members = tuple(member for member in observed.members if member.name not in gone)
+        # This plan tags the VMs that it adopts, so they will not turn to a pool that gets room.
+        joining = {vm.name: context.pools[vm.name].name for vm in context.adopting}
+        members = tuple(
+            replace(vm, pool=joining[vm.name]) if vm.name in joining else vm
+            for vm in observed.members
+            if vm.name not in gone
+        )
         return observe_context(fleet, replace(observed, members=members), memory, now)
 
     return replace(

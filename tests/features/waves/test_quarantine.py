@@ -283,6 +283,18 @@ def test_quarantine_makes_room_for_an_adoption() -> None:
     assert (web.stalled, web.sent("create", "delete")) == (None, [])
 
 
+def test_quarantine_elsewhere_makes_no_room() -> None:
+    """The pass that adopts a VM into a full pool asks for the approval, although a quarantine will leave room in another pool."""
+    web = RunningFleet(**pools(a=2, b=2), drain={"timeoutMinutes": 5})
+    web.missing = 1
+    create_by_hand(web, "db1", "1", {})
+    web.skip(15)
+    request_quarantine(web, vm(3), hours=48)
+    web.edit(adopt=["db1"])
+    web.one_pass()
+    assert web.stalled == "ApprovalNeeded"
+
+
 def test_locked_quarantine_makes_no_room() -> None:
     """The approval is asked for at once if a ReadOnly lock on the scale set keeps the quarantine from being recorded."""
     web = _adopt_during_drain(HookResult.DONE)
