@@ -6,14 +6,16 @@ needs none of that budget. It waits only while another VM is on its way back, an
 
 from __future__ import annotations
 
-from functools import partial
+from functools import partial, reduce
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.work import needs_substitute, substitutes_in
-from controller.core.gate.proposal import Kind
+from controller.core.gate.counts import ServingCounts
+from controller.core.gate.proposal import WORK, Kind
 from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -27,7 +29,18 @@ _SUCCESSOR_FIRST = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN, Reason.EVICT
 
 def shortage(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """Return that too few other VMs are available, in the pool or in the fleet."""
-    return ledger.counts.shortage(proposal.member, partial(least, ledger, proposal))
+    counts = reduce(ServingCounts.without, _in_surplus_slots(ledger, proposal), ledger.counts)
+    return counts.shortage(proposal.member, partial(least, ledger, proposal))
+
+
+def _in_surplus_slots(ledger: Ledger, proposal: Proposal) -> list[Member]:
+    """Return the VMs that do not count when a wanted slot is emptied. They lack its data, and are about to go."""
+    fleet = ledger.context.fleet
+    empties_slot = fleet.identity and proposal.deletes and proposal.kind & WORK
+    if not empties_slot or has_surplus_slot(fleet, proposal.member.instance):
+        return []
+    counted = (vm for vm in ledger.context.by_phase.active if vm.name not in ledger.admitted)
+    return [vm for vm in counted if has_surplus_slot(fleet, vm.instance)]
 
 
 def least(ledger: Ledger, proposal: Proposal, pool: str | None, answer: Answer) -> int:

@@ -118,13 +118,18 @@ class Ledger:
         )
 
     def after_earlier_phase(self, proposal: Proposal) -> Ledger:
-        """Like ``after``, but the victim of a scale-in that waits for approval stays a member of its pool and of the voting group.
+        """Like ``after``, but the victim of a scale-in may still be there when the VMs of this phase are taken.
 
-        The floor is that of the edit, so it does not count this VM.
+        The floor is that of the new count, so it never counts that VM.
         """
         after = self.after(proposal)
-        stays = proposal.kind is Kind.SCALE_IN and is_scale_in_unapproved(self.context)
-        return replace(after, sizes=self.sizes, voting_group=self.voting_group) if stays else after
+        if proposal.kind is not Kind.SCALE_IN:
+            return after
+        if is_scale_in_unapproved(self.context):
+            return replace(after, sizes=self.sizes, voting_group=self.voting_group)
+        # It waits for work that has begun on another voter. Without a vote, it makes the majority harder to keep until then.
+        has_vote = self.context.health[proposal.member.name] is Answer.YES
+        return after if has_vote else replace(after, voting_group=self.voting_group)
 
     def _is_a_change(self, proposal: Proposal) -> bool:
         """Whether other work has to wait for this one: it takes a voter, or a VM that served before its drain."""

@@ -1,13 +1,15 @@
-"""Replacements while a scale-in waits for its approval."""
+"""Replacements and restarts while a scale-in waits, for its approval or for something else."""
 
 from __future__ import annotations
 
 import pytest
 
+from controller.spec.values import Action
 from providers.base import Health
+from providers.simulated.world.scenario import CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
-from tests.harness.slot_fleet import SlotFleet
+from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -62,3 +64,29 @@ def test_dead_victim_stays_a_voter() -> None:
     web.approve()
     web.until(lambda: web.sent("restart"))
     assert vm(2) not in web.vms
+
+
+def test_lower_count_removes_no_dead_voter() -> None:
+    """If two of five voters die and the count falls during the drain of a third, its restart waits until both are deleted."""
+    web = RunningFleet(replicas=5, quorum={}, drain={"timeoutMinutes": 10})
+    web.missing = 1
+    web.ask(vm(3), action=Action.RESTART)
+    web.until(lambda: web.sent("drain"))
+    for name in (vm(1), vm(2)):
+        set_health(web, name, Health.UNHEALTHY)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("restart"))
+    assert sorted(web.names("delete")) == [vm(1), vm(2)]
+
+
+@pytest.mark.parametrize(("replicas", "locked"), [(15, ()), (5, (4, 5))])
+def test_surplus_slots_stand_in_for_none(replicas: int, locked: tuple[int, ...]) -> None:
+    """Without capacity, a rollout empties only one wanted slot, although surplus slots serve until an approval or under locks."""
+    web = SlotFleet(replicas=replicas, update=quick(steps=[]))
+    web.ceiling = lambda: replicas
+    for number in locked:
+        web.lock(vm(number))
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(template=with_disks(NEW), replicas=3)
+    web.run(20)
+    assert len(web.serving) == replicas - 1
