@@ -132,8 +132,7 @@ def _left_to_its_work(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     if not (record and record.has_no_traffic and is_scale_in_unapproved(context)):
         return None
     is_on_purpose = record.is_wanted_out or record.reason is Reason.SCALE_IN
-    has_not_survived = record.acted_at and context.health[member.name] is not Answer.YES
-    if is_on_purpose or has_not_survived or is_off(member.instance, context.now):
+    if is_on_purpose or is_off(member.instance, context.now):
         return None
     return Blocked(Prevented.IN_PROGRESS, "the scale-in chooses when it has its traffic again")
 

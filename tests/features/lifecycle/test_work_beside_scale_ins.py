@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import Health
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
+from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
@@ -90,3 +92,16 @@ def test_surplus_slots_stand_in_for_none(replicas: int, locked: tuple[int, ...])
     web.edit(template=with_disks(NEW), replicas=3)
     web.run(20)
     assert len(web.serving) == replicas - 1
+
+
+def test_restarted_vm_is_not_left_drained() -> None:
+    """A restarted VM whose drain hook has made its probe fail serves again while a scale-in waits for approval."""
+    web = RunningFleet(replicas=15, drain=HOOK)
+    web.missing = 1
+    fails_the_probe(web, HookResult.DONE)
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.region.make_unhealthy(vm(1))
+    web.edit(replicas=3)
+    web.run(20)
+    assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 15)
