@@ -13,7 +13,7 @@ from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import NoticeType
 from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import State
-from controller.spec.values import Action
+from controller.spec.values import Action, ReplacePolicy
 from providers.base import Priority
 from providers.documents import mapping_in
 from providers.simulated.world.backend_pools import pools_of
@@ -227,12 +227,18 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
     """Return the VMs whose absence lowers the floor: they are off or drained by a person, or they broke after a day or more.
 
     A younger one counts if it is protected and the spec has another template now: nothing replaces it, and no new VM is like it.
+    Without repair, ``replace: Never`` keeps a VM with another image in the same way.
     """
+    # With a followed image or after a rollback, the spec does not name the image of new VMs.
+    is_rolled_back = any(found.state is State.ROLLED_BACK for found in moment.progress.values())
+    is_named = not (fleet.update.image or is_rolled_back)
+    keeps_images = fleet.update.replace is ReplacePolicy.NEVER and not fleet.repair and is_named
     kept = {
         name
         for name, vm in moment.vms.items()
-        if (name in fleet.holds or vm.protected) and (pool := pool_of(fleet, vm))
-        if fleet.update.rolling and version_of(vm) != version_in(pool)
+        if fleet.update.rolling and (pool := pool_of(fleet, vm))
+        if ((name in fleet.holds or vm.protected) and version_of(vm) != version_in(pool))
+        or (keeps_images and version_of(vm).image != version_in(pool).image)
     }
     return frozenset(
         name
