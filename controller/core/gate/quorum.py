@@ -2,7 +2,7 @@
 
 The VMs of all pools vote in one group. A VM may be deleted if the healthy VMs that remain are a majority of all
 that remain, and of the desired number: when voters move to another pool, some of the old ones stay until the new
-ones are ready. A VM that does not serve has no vote to lose, so it may always be deleted, unless it is only drained.
+ones are ready. A VM that does not serve has no vote to lose, so it may always be deleted, unless it is only drained or restarted.
 Only one voter changes at a time, so no VM is deleted while another is being created or deleted.
 
 With an ``admit`` hook, only VMs that it confirms count as healthy, and a new voter changes until it is admitted.
@@ -84,7 +84,7 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
     # A VM whose deletion is stuck may still vote, so it counts however long that takes.
     changing = (*by_phase.creating, *by_phase.deleting, *by_phase.stuck_deleting)
     group = VotingGroup(
-        serving=context.serving,
+        serving={**context.serving, **dict.fromkeys(_restarting(context), Answer.UNKNOWN)},
         desired=context.fleet.count,
         healthy=sum(context.serving[member.name] is Answer.YES for member in voters),
         left=len(voters),
@@ -102,8 +102,19 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
         group = replace(group, changing=new.name, joins_by=admitted.joins_by(context, new))
     return replace(
         group,
-        serving={**context.serving, **dict.fromkeys(_may_still_vote(context), Answer.UNKNOWN)},
+        serving={**group.serving, **dict.fromkeys(_may_still_vote(context), Answer.UNKNOWN)},
     )
+
+
+def _restarting(context: PlanningContext) -> list[str]:
+    """Return the VMs that do not serve only because of a request in progress. They are about to vote again."""
+    return [
+        vm.name
+        for vm in context.by_phase.live
+        if (record := context.disruption_records.get(vm.name)) and not record.is_by_person
+        if record.is_in_progress(vm.instance, context.now)
+        if context.serving[vm.name] is Answer.NO and context.health[vm.name] is not Answer.NO
+    ]
 
 
 def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, Answer]:

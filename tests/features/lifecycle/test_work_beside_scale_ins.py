@@ -105,3 +105,17 @@ def test_restarted_vm_is_not_left_drained() -> None:
     web.edit(replicas=3)
     web.run(20)
     assert (web.stalled, len(web.serving)) == ("ApprovalNeeded", 15)
+
+
+def test_restarting_voter_has_a_vote_to_lose() -> None:
+    """A scale-in does not take a voter for dead during its restart, and keeps it if the others are no majority."""
+    web = RunningFleet(quorum={})
+    web.missing = 1
+    web.hold(vm(1))
+    web.hold(vm(2))
+    web.ask(vm(3), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.edit(replicas=0)
+    web.run(10)
+    assert not web.sent("delete")
