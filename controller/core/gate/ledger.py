@@ -118,16 +118,16 @@ class Ledger:
         )
 
     def after_earlier_phase(self, proposal: Proposal) -> Ledger:
-        """Like ``after``, but the victim of a scale-in may still be there when the VMs of this phase are taken.
+        """Return the ledger without a VM that an earlier phase of the plan has admitted.
 
-        The floor is that of the new count, so it never counts that VM.
+        The victim of a scale-in never counts as serving. But until its deletion is approved, it stays in its pool and among the voters.
         """
         after = self.after(proposal)
         if proposal.kind is not Kind.SCALE_IN:
             return after
         if is_scale_in_unapproved(self.context):
             return replace(after, sizes=self.sizes, voting_group=self.voting_group)
-        # It waits for work that has begun on another voter. Without a vote, it makes the majority harder to keep until then.
+        # Its deletion waits for work that has begun on another voter. Until then, a dead member still raises the majority.
         has_vote = self.context.health[proposal.member.name] is Answer.YES
         return after if has_vote else replace(after, voting_group=self.voting_group)
 
