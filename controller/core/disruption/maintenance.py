@@ -78,7 +78,7 @@ def unfinished(
         return resting.hindered(failure, Effect.RESTS, needs_person=True)
     if not is_unfinished(context, member, record):
         return None
-    if not _is_overdue(context, member, record):
+    if not is_request_overdue(context, member, record):
         return candidate
     words = f"it has not served since the action {record.action}; repair or replace it"
     return candidate.hindered(
@@ -113,7 +113,8 @@ def is_unfinished(context: PlanningContext, member: Member, record: DisruptionRe
     return not is_back and not disruption_blockers.is_off_on_purpose(context, member)
 
 
-def _is_overdue(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+def is_request_overdue(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether a VM has had its time to serve again after its request."""
     if record.acted_at is None or drain_hooks.awaits_cancel(context, member, record):
         return False
     if record.action is not Action.INSTALL_PATCHES:
@@ -140,7 +141,7 @@ def _broken(context: PlanningContext) -> Mapping[Action, Blocked]:
         for one, record in begun(context, reason):
             if failure := failed_patches(context, one, record):
                 found[record.action] = failure
-            elif _is_overdue(context, one, record) and is_unfinished(context, one, record):
+            elif is_request_overdue(context, one, record) and is_unfinished(context, one, record):
                 words = f"{one.name} has not served since the action {record.action}"
                 found[record.action] = Blocked(Prevented.NOT_SERVING, words)
     return found

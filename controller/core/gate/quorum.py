@@ -13,9 +13,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.candidate import present_records
+from controller.core.disruption.maintenance import is_request_overdue
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.reasons import REPAIRS, Blocked, Prevented
 from controller.core.protection import admitted
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -83,8 +86,10 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
     by_phase = context.by_phase
     # A VM whose deletion is stuck may still vote, so it counts however long that takes.
     changing = (*by_phase.creating, *by_phase.deleting, *by_phase.stuck_deleting)
+    down = (vm for vm in by_phase.live if context.serving[vm.name] is Answer.NO)
+    may_vote = {vm.name: Answer.UNKNOWN for vm in down if _may_vote(context, vm)}
     group = VotingGroup(
-        serving={**context.serving, **dict.fromkeys(_restarting(context), Answer.UNKNOWN)},
+        serving={**context.serving, **may_vote},
         desired=context.fleet.count,
         healthy=sum(context.serving[member.name] is Answer.YES for member in voters),
         left=len(voters),
@@ -99,22 +104,29 @@ def voting_group(context: PlanningContext, voters: Sequence[Member]) -> VotingGr
         return replace(group, serving=dict.fromkeys(context.serving, Answer.NO))
     joining = (one for one in voters if admitted.is_joining(context, one))
     if new := None if changing else next(joining, None):
-        group = replace(group, changing=new.name, joins_by=admitted.joins_by(context, new))
-    return replace(
-        group,
-        serving={**group.serving, **dict.fromkeys(_may_still_vote(context), Answer.UNKNOWN)},
+        return replace(group, changing=new.name, joins_by=admitted.joins_by(context, new))
+    return group
+
+
+def _may_vote(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM that does not serve may have a vote to lose. With an ``admit`` hook, a drained or recorded one has."""
+    is_member = context.fleet.admit_hook and (
+        member.name in admitted.recorded(context) or context.health[member.name] is not Answer.NO
     )
+    return is_member or _is_restarting(context, member)
 
 
-def _restarting(context: PlanningContext) -> list[str]:
-    """Return the VMs that do not serve only because of a request in progress. They are about to vote again."""
-    return [
-        vm.name
-        for vm in context.by_phase.live
-        if (record := context.disruption_records.get(vm.name)) and not record.is_by_person
-        if record.is_in_progress(vm.instance, context.now)
-        if context.serving[vm.name] is Answer.NO and context.health[vm.name] is not Answer.NO
-    ]
+def _is_restarting(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is expected back from a request."""
+    record = present_records(context).get(member.name)
+    if record is None or record.acted_at is None or record.is_by_person:
+        return False
+    if context.health[member.name] is not Answer.NO:
+        return record.is_in_progress(member.instance, context.now)
+    if record.was_down or record.reason in REPAIRS or record.action is Action.UPDATE:
+        return False
+    # The probe fails until the application has started.
+    return not is_request_overdue(context, member, record)
 
 
 def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, Answer]:
@@ -126,16 +138,6 @@ def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, An
         if context.serving[one.name] is Answer.NO and context.health[one.name] is not Answer.NO
         if not records[one.name].is_in_progress(one.instance, context.now)
     }
-
-
-def _may_still_vote(context: PlanningContext) -> list[str]:
-    """Return the VMs that do not serve, but may have a vote to lose: drained ones, and unhealthy ones that are recorded."""
-    return [
-        one.name
-        for one in context.by_phase.live
-        if context.serving[one.name] is Answer.NO
-        and (one.name in admitted.recorded(context) or context.health[one.name] is not Answer.NO)
-    ]
 
 
 def _too_few(healthy: int, left: int, wanted: int) -> str:

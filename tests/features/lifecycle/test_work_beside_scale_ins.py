@@ -119,3 +119,23 @@ def test_restarting_voter_has_a_vote_to_lose() -> None:
     web.edit(replicas=0)
     web.run(10)
     assert not web.sent("delete")
+
+
+@pytest.mark.parametrize("comes_back", [True, False])
+def test_restarted_voter_gets_time_to_start(*, comes_back: bool) -> None:
+    """A voter whose probe fails after its restart is dead for a scale-in only when the progress deadline has passed."""
+    web = RunningFleet(replicas=5, quorum={}, update=quick(progressDeadlineMinutes=10))
+    web.missing = 3
+    web.hold(vm(1))
+    web.hold(vm(2))
+    web.ask(vm(5), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    for number in (1, 2, 5):
+        set_health(web, vm(number), Health.UNHEALTHY)
+    web.edit(replicas=3)
+    web.run(6)
+    assert not web.sent("delete")
+    if comes_back:
+        set_health(web, vm(5), Health.HEALTHY)
+    web.run(15)
+    assert web.names("delete") == ([] if comes_back else [vm(5)])
