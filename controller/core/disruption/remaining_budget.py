@@ -6,6 +6,8 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.budget import budget_of, fleet_budget
+from controller.core.disruption.candidate import Effect
+from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import format_records, key_of, read_records
 from controller.core.disruption.drain import must_be_idle
 from controller.core.disruption.pace import read_pace
@@ -82,6 +84,18 @@ def _is_missed_by_majority(context: PlanningContext, member: Member) -> bool:
         for vm in active
         if vm.name != member.name and (record := records.get(vm.name)) and not record.waits
     )
+
+
+def _may_end_meltdown(context: PlanningContext, member: Member, substitutes: Counter[str]) -> bool:
+    """Whether a VM is part of a meltdown that halts all marked work in the pools with ``substitutes``."""
+    obstacles = (
+        candidate.obstacle
+        for name, candidate in find_candidates(context).items()
+        if substitutes[context.pools[name].name] and candidate.effect is not Effect.RESTS
+        if candidate.has_begun(context.disruption_records.get(name))
+    )
+    reasons = {obstacle.reason if obstacle else None for obstacle in obstacles}
+    return reasons == {Prevented.MELTDOWN} and member in context.by_phase.unhealthy
 
 
 def _waits_for_job(context: PlanningContext, work: Work) -> bool:
@@ -243,8 +257,12 @@ class RemainingBudget:
         return is_used_up and not (self._of_fleet.missing or self._is_down(one))
 
     def _takes_surge(self, one: Candidate, pool: str) -> bool:
-        """Whether the work that has the additional VM gives way, because it waits for the vote of this VM."""
-        return _is_missed_by_majority(self._context, one.member) and self._lacks_surge(one, pool)
+        """Whether the work that has the additional VM gives way, because it waits for this one."""
+        context = self._context
+        return self._lacks_surge(one, pool) and (
+            _is_missed_by_majority(context, one.member)
+            or _may_end_meltdown(context, one.member, self._substitutes)
+        )
 
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:
         context = self._context

@@ -161,6 +161,22 @@ def test_corrected_template_ends_a_meltdown() -> None:
     assert web.images == {NEW: 5}
 
 
+def test_meltdown_frees_the_surge() -> None:
+    """Restarts that a meltdown has stopped leave the additional VM to the rollout that ends it in another pool."""
+    web = RunningFleet(**pools(a=2, b=0), update=quick(steps=[], maxSurge=1, maxUnavailable=0))
+    web.missing = 4
+    web.scenario(bad_templates=(BadTemplate(NEW, outcome=TemplateOutcome.PROVISIONING_FAILS),))
+    web.ceiling = lambda: 8  # The first additional VM stays in place of those in doubt.
+    first = pools(a=2)["pools"]
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("create"))
+    web.edit(pools=first + pools(NEW, b=4)["pools"])
+    web.until(lambda: "VMs are unhealthy" in web.said)
+    web.edit(pools=first + pools("3.0.0", b=4)["pools"])
+    web.converge(180)
+    assert (web.images, web.names("restart")) == ({OLD: 2, "3.0.0": 4}, [vm(1)])
+
+
 def test_corrected_template_frees_a_slot() -> None:
     """A creation that failed unseen is kept in a meltdown, until the rollout of a corrected template runs and needs its slot."""
     web = SlotFleet(replicas=1, update=quick(steps=[{"members": 1}]))
