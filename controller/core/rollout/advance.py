@@ -178,13 +178,12 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         progress = replace(progress.as_idle(is_new=False), image=progress.image)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
-        ended = replace(steps.done(progress), pause=pause, oldest=0, serving_since=None)
+        oldest = progress.oldest if progress.is_followed else 0
+        progress = replace(progress, pause=pause, oldest=oldest, serving_since=None)
         if progress.is_new or progress.is_followed:
-            oldest = progress.oldest if progress.is_followed else 0
-            return replace(
-                ended, state=State.ROLLING, step=0, is_new=progress.is_new, oldest=oldest
-            )
-        return replace(ended, step=len(context.fleet.update.steps) + 1)
+            return replace(progress, step=0, failed=0, counted=(), steps="")
+        passed = len(context.fleet.update.steps) + 1
+        return skipped_sizes.as_done(context, pool, replace(progress, step=passed))
     if _is_back_unproven(context, pool, progress):
         return replace(progress.as_idle(is_new=progress.is_new), image=progress.image)
     return _after_failures_and_steps(context, pool, progress)
@@ -199,10 +198,7 @@ def _after_failures_and_steps(context: PlanningContext, pool: Pool, progress: Pr
         return progress
     if steps.is_held(context, pool, progress):
         return replace(progress, serving_since=None)
-    following = steps.after_steps(context, pool, progress)
-    if following.state is State.DONE:
-        following = replace(following, skipped=skipped_sizes.at_end(context, pool, progress))
-    return following
+    return steps.after_steps(context, pool, progress)
 
 
 def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

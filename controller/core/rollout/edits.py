@@ -11,7 +11,7 @@ from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import FORMER_POOL, created_from
-from controller.core.rollout import adopted, in_place, members, versions, wave_turn
+from controller.core.rollout import adopted, in_place, members, skipped_sizes, versions, wave_turn
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from providers.documents import mapping_in
 
@@ -83,7 +83,7 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     own = (vm for vm in members.active(context, pool) if vm.owned and not vm.adopted)
     has_proof = any(not started.is_new or members.is_healthy(context, member) for member in own)
     if is_settled and has_proof and not members.outdated(context, pool, started):
-        return replace(started, state=State.DONE, step=passed, is_new=False)
+        return skipped_sizes.as_done(context, pool, replace(started, step=passed))
     return started
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.serials import serial_of
 from controller.core.rollout import members
-from controller.core.rollout.progress import MAX_COUNTED
+from controller.core.rollout.progress import MAX_COUNTED, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 
-def at_end(context: PlanningContext, pool: Pool, ending: Progress) -> tuple[range, ...]:
-    """Return the serial numbers to record for a rollout that ends in this pass."""
+def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
+    """Return the progress of a rollout that ends in this pass, with the VMs whose size it leaves."""
     # A revert leaves the sizes of VMs that are set aside, unless an earlier rollout has skipped them.
     is_edit = ending.good != ending.target or ending.oldest
     aside = (
@@ -28,7 +28,10 @@ def at_end(context: PlanningContext, pool: Pool, ending: Progress) -> tuple[rang
         for vm in _set_aside(context, pool)
         if is_edit or ending.has_skipped(serial_of(vm.name) or 0)
     )
-    return _ranges(context, pool, (*members.outdated(context, pool, ending), *aside))
+    skipped = _ranges(context, pool, (*members.outdated(context, pool, ending), *aside))
+    return replace(
+        ending, state=State.DONE, failed=0, counted=(), is_new=False, steps="", skipped=skipped
+    )
 
 
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

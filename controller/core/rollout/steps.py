@@ -24,7 +24,7 @@ from controller.core.model.hooks import HookCall, HookPhase
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
-from controller.core.rollout import in_place, members
+from controller.core.rollout import in_place, members, skipped_sizes
 from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
 from controller.core.stateful.names import has_surplus_slot
@@ -188,12 +188,8 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
         return progress
     # A revert has no steps, and a person can skip them. Done would count as a trial of the template, and let later waves begin.
-    return done(progress) if new or (progress.is_revert and old) else progress
-
-
-def done(progress: Progress) -> Progress:
-    """Return the progress of a rollout that has ended."""
-    return replace(progress, state=State.DONE, failed=0, counted=(), is_new=False, steps="")
+    is_done = new or (progress.is_revert and old)
+    return skipped_sizes.as_done(context, pool, progress) if is_done else progress
 
 
 def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:

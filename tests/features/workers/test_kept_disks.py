@@ -298,6 +298,27 @@ def test_deallocated_vms_get_new_size_later() -> None:
     assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
 
 
+def test_removed_size_of_a_deallocated_vm() -> None:
+    """A size that only deallocated VMs have when it leaves the spec is replaced after their start."""
+    small, large = "Standard_D2s_v5", "Standard_E2s_v5"
+    web = _WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=[small])
+    web.edit(sizes=[large, small])
+    web.needs = 3
+    web.reach(3)
+    web.hold(vm(1))
+    web.hold(vm(2))
+    web.needs = 2
+    web.reach(2)
+    assert (web.deallocated, web.vms[vm(3)].size) == ({vm(3)}, large)
+    web.edit(sizes=[small])
+    web.run(3)
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+    web.needs = 3
+    web.reach(3)
+    assert {found.size for found in web.vms.values()} == {small}
+
+
 def test_kept_vms_return_to_former_backend_pool() -> None:
     """VMs that were deallocated while their backend pool left the spec get connections again."""
     web = at_night(drain={"timeoutMinutes": 1})
