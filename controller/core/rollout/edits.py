@@ -67,6 +67,9 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         if any(_predates_template(context, witness) for witness in witnesses):
             # It counts as an edit, so that new VMs wait for earlier waves.
             idle = replace(idle, is_new=True, edit=next_edit(known))
+        elif tag_values.may_be_lost(context.observed):
+            # A rollout may have been failing, so later waves wait until a VM serves.
+            idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
     before = adopted.with_baseline(context, pool, before)

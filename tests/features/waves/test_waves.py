@@ -215,6 +215,20 @@ def test_lost_tags_complete_no_wave() -> None:
     assert "dev" in build_overview(DEV_FIRST, [(dev, {})], NOW).edit_obstacle(1).detail
 
 
+def test_lost_tags_prove_no_template() -> None:
+    """If the first wave loses its tags while all its VMs fail with the new template, the later one waits for the correction."""
+    world = ManyFleets(DEV_FIRST, DEV_AND_PROD, update=quick(0, maxSurge=0, maxUnavailable=1))
+    world.region.add(BadTemplate(image=NEW))
+    world.edit("dev", "prod", template=template(NEW))
+    world.until(lambda: world.images("dev") == [NEW], 30)
+    world.write_tags("dev", {})
+    world.run(30)
+    assert "prod" not in world.started
+    world.edit("dev", "prod", template=template("3.0.0"))
+    world.until(lambda: "in its bake time" in world.waits("prod"), 60)
+    assert world.images("dev") == ["3.0.0"]
+
+
 def test_paused_fleet_leaves_the_queue() -> None:
     """A fleet that is paused in a tag while it waits for its turn does not keep the next one waiting."""
     (one,) = ManyFleets(Policy(), {"web": "dev"}).fleets.values()
