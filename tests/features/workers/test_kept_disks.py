@@ -20,6 +20,7 @@ from controller.core.status.lasting_waits import find_lasting_wait
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.base import PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
+from tests.features.lifecycle.test_lifecycle_cases_templates import resize
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
@@ -317,6 +318,21 @@ def test_removed_size_of_a_deallocated_vm() -> None:
     web.needs = 3
     web.reach(3)
     assert {found.size for found in web.vms.values()} == {small}
+
+
+def test_added_size_spares_a_resized_vm() -> None:
+    """A deallocated VM that a person has resized is not replaced for an edit that has only added another size."""
+    sizes = ["Standard_D2s_v5"]
+    web = _WithKeptVms(3, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=sizes)
+    web.reach(3)
+    web.needs = 2
+    web.reach(2)
+    resize(web, min(web.deallocated), "Standard_D4s_v5")
+    web.edit(sizes=[*sizes, "Standard_E2s_v5"])
+    web.run(3)
+    web.needs = 3
+    web.run(30)
+    assert set(web.serving) == ALL
 
 
 def test_kept_vms_return_to_former_backend_pool() -> None:
