@@ -86,16 +86,17 @@ def _is_missed_by_majority(context: PlanningContext, member: Member) -> bool:
     )
 
 
-def _may_end_meltdown(context: PlanningContext, member: Member, substitutes: Counter[str]) -> bool:
-    """Whether a VM is part of a meltdown that halts all marked work in the pools with ``substitutes``."""
-    obstacles = (
-        candidate.obstacle
+def _is_surge_idle(context: PlanningContext, substitutes: Counter[str]) -> bool:
+    """Whether a meltdown or a suspension halts all marked work in the pools with ``substitutes``."""
+    halts = {
+        candidate.obstacle.reason
+        if candidate.obstacle and candidate.effect is Effect.HALTS
+        else None
         for name, candidate in find_candidates(context).items()
-        if substitutes[context.pools[name].name] and candidate.effect is not Effect.RESTS
+        if substitutes[context.pools[name].name] and candidate.effect <= Effect.HALTS
         if candidate.has_begun(context.disruption_records.get(name))
-    )
-    reasons = {obstacle.reason if obstacle else None for obstacle in obstacles}
-    return reasons == {Prevented.MELTDOWN} and member in context.by_phase.unhealthy
+    }
+    return bool(halts) and halts <= {Prevented.MELTDOWN, Prevented.SUSPENDED}
 
 
 def _waits_for_job(context: PlanningContext, work: Work) -> bool:
@@ -257,11 +258,14 @@ class RemainingBudget:
         return is_used_up and not (self._of_fleet.missing or self._is_down(one))
 
     def _takes_surge(self, one: Candidate, pool: str) -> bool:
-        """Whether the work that has the additional VM gives way, because it waits for this one."""
+        """Whether the work that has the additional VM gives way, because it waits for this VM's vote, or is halted while this VM is broken."""
+        if not self._lacks_surge(one, pool):
+            return False
         context = self._context
-        return self._lacks_surge(one, pool) and (
-            _is_missed_by_majority(context, one.member)
-            or _may_end_meltdown(context, one.member, self._substitutes)
+        if _is_missed_by_majority(context, one.member):
+            return True
+        return one.member in context.by_phase.unhealthy and _is_surge_idle(
+            context, self._substitutes
         )
 
     def _begin(self, one: Candidate, pool: str) -> Blocked | None:

@@ -44,10 +44,12 @@ def _next_to_try(context: PlanningContext) -> Member | None:
         if not disruption_blockers.switched_off(context, found.member)
     ]
     marked = [member for member, _ in begun(context, Reason.DRIFTED) if member in down]
-    # A surplus VM would take its place, and nothing would be tried.
-    if not marked and (context.surplus() or _is_tried(context, suspect)):
+    if not marked and _is_tried(context, suspect):
         return None
-    return next(in_order(context, marked or down), None)
+    # A surplus VM of its pool would take its place, and nothing would be tried.
+    surplus = context.surplus()
+    free = [member for member in down if not surplus[context.pools[member.name].name]]
+    return next(in_order(context, marked or free), None)
 
 
 def _is_tried(context: PlanningContext, domain: str) -> bool:

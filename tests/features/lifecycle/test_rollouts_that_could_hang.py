@@ -10,7 +10,7 @@ import pytest
 from controller.core.model import tags
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
-from providers.base import InstanceRequest, Priority, SingleDelete
+from providers.base import Health, InstanceRequest, Priority, SingleDelete
 from providers.simulated.world.scenario import (
     BadTemplate,
     CreationFault,
@@ -29,6 +29,7 @@ from tests.harness.running_fleet import (
     vm,
 )
 from tests.harness.slot_fleet import SlotFleet
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -161,8 +162,9 @@ def test_corrected_template_ends_a_meltdown() -> None:
     assert web.images == {NEW: 5}
 
 
-def test_meltdown_frees_the_surge() -> None:
-    """Restarts that a meltdown has stopped leave the additional VM to the rollout that ends it in another pool."""
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_meltdown_frees_the_surge(*, is_suspended: bool) -> None:
+    """Restarts that a meltdown or a person has stopped leave the additional VM to the rollout that cures another pool."""
     web = RunningFleet(**pools(a=2, b=0), update=quick(steps=[], maxSurge=1, maxUnavailable=0))
     web.missing = 4
     web.scenario(bad_templates=(BadTemplate(NEW, outcome=TemplateOutcome.PROVISIONING_FAILS),))
@@ -172,9 +174,28 @@ def test_meltdown_frees_the_surge() -> None:
     web.until(lambda: web.sent("create"))
     web.edit(pools=first + pools(NEW, b=4)["pools"])
     web.until(lambda: "VMs are unhealthy" in web.said)
-    web.edit(pools=first + pools("3.0.0", b=4)["pools"])
-    web.converge(180)
+    suspension = {"process": "maintenance", "owner": "ops", "reason": "x", "until": "2099-01-01"}
+    web.edit(pools=first + pools("3.0.0", b=4)["pools"], suspend=[suspension] * is_suspended)
+    web.until(lambda: NEW not in web.images, 120)
+    web.edit(suspend=None)
+    web.converge()
     assert (web.images, web.names("restart")) == ({OLD: 2, "3.0.0": 4}, [vm(1)])
+
+
+def test_trial_beside_surge_of_other_pool() -> None:
+    """The additional VM of a halted restart does not keep another pool from trying a corrected template in a suspect zone."""
+    web = RunningFleet(**pools(a=2, b=4), update=quick(steps=[], maxSurge=1, maxUnavailable=0))
+    web.missing = 6
+    broken = [name for name, found in web.vms.items() if found.tags[tags.POOL] == "b"]
+    restarted = min(web.vms.keys() - broken)
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [restarted]}])
+    web.until(lambda: web.sent("create"))
+    for name in broken:
+        set_health(web, name, Health.UNHEALTHY)
+    web.run(20)
+    web.edit(pools=pools(a=2)["pools"] + pools(NEW, b=4)["pools"])
+    web.converge(90)
+    assert web.images == {OLD: 2, NEW: 4}
 
 
 def test_corrected_template_frees_a_slot() -> None:
