@@ -67,8 +67,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         if any(_predates_template(context, witness) for witness in witnesses):
             # It counts as an edit, so that new VMs wait for earlier waves.
             idle = replace(idle, is_new=True, edit=next_edit(known))
-        elif tag_values.may_be_lost(context.observed):
-            # A rollout may have been failing, so later waves wait until a VM serves.
+        elif context.observed.scale_set and not known:
+            # The record of a failing rollout may be lost, so later waves wait until a VM serves.
             idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
@@ -86,7 +86,11 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     own = (vm for vm in members.active(context, pool) if vm.owned and not vm.adopted)
     has_proof = any(not started.is_new or members.is_healthy(context, member) for member in own)
     if is_settled and has_proof and not members.outdated(context, pool, started):
-        return skipped_sizes.as_done(context, pool, replace(started, step=passed))
+        done = skipped_sizes.as_done(context, pool, replace(started, step=passed))
+        # If no size has left the spec, an unlisted one of a deallocated VM is a person's choice.
+        earlier = members.good_version(context, started)
+        keeps_sizes = earlier is not None and set(earlier.sizes) <= set(pool.sizes)
+        return replace(done, skipped=started.skipped) if keeps_sizes else done
     return started
 
 
@@ -131,9 +135,10 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         pool.template, previous.template.fingerprint
     )
     continues = same_template and before.state is State.ROLLING and not before.is_followed
+    is_good_untried = before.is_untried and good == before.target
     is_proven = (
         created_from(pool.template, proven.template.fingerprint)
-        if proven
+        if proven and not is_good_untried
         else any(
             members.is_updated(pool, member) and not _is_on_trial(member, before, good)
             for member in present

@@ -21,21 +21,17 @@ if TYPE_CHECKING:
 
 def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
     """Return the progress of a rollout that ends in this pass, with the VMs whose size it leaves."""
-    aside = (vm for vm in _set_aside(context, pool) if _is_due(context, ending, vm))
+    # A revert leaves the sizes of VMs that are set aside, unless an earlier rollout has skipped them.
+    is_edit = ending.good != ending.target or ending.oldest
+    aside = (
+        vm
+        for vm in _set_aside(context, pool)
+        if is_edit or ending.has_skipped(serial_of(vm.name) or 0)
+    )
     skipped = _ranges(context, pool, (*members.outdated(context, pool, ending), *aside))
     return replace(
         ending, state=State.DONE, failed=0, counted=(), is_new=False, steps="", skipped=skipped
     )
-
-
-def _is_due(context: PlanningContext, ending: Progress, member: Member) -> bool:
-    """Whether an unlisted size of a VM that is set aside comes from this edit or an earlier one, and not from a person."""
-    if ending.oldest or ending.has_skipped(serial_of(member.name) or 0):
-        return True
-    if ending.good == ending.target:
-        return False
-    before = members.good_version(context, ending)
-    return before is None or members.was_created(member, ending) or members.has_size(before, member)
 
 
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -17,11 +17,12 @@ from controller.core.rollout.progress import parse_progress
 from controller.core.rollout.wave_overview import build_overview
 from controller.core.rollout.wave_record import Record, Status
 from controller.engine.reconciler import run_pass
+from providers.base import SingleDelete
 from providers.errors import Transient
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.builders import NOW
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import NEW, OLD, quick, template
+from tests.harness.running_fleet import NEW, OLD, SIZES, quick, template
 from tests.harness.scaling_fleet import autoscale
 from tests.harness.thorough import THOROUGH
 
@@ -215,15 +216,23 @@ def test_lost_tags_complete_no_wave() -> None:
     assert "dev" in build_overview(DEV_FIRST, [(dev, {})], NOW).edit_obstacle(1).detail
 
 
-def test_lost_tags_prove_no_template() -> None:
+@pytest.mark.parametrize("also", ["nothing", "VM is lost", "size is added"])
+def test_lost_tags_prove_no_template(also: str) -> None:
     """If the first wave loses its tags while all its VMs fail with the new template, the later one waits for the correction."""
     world = ManyFleets(DEV_FIRST, DEV_AND_PROD, update=quick(0, maxSurge=0, maxUnavailable=1))
     world.region.add(BadTemplate(image=NEW))
     world.edit("dev", "prod", template=template(NEW))
     world.until(lambda: world.images("dev") == [NEW], 30)
+    if also == "VM is lost":
+        world.region.operate(world.fleets["dev"].ref, "dev-000002", SingleDelete())
+        world.skip(0.1)
     world.write_tags("dev", {})
+    world.run(4)
+    if also == "size is added":
+        world.edit("dev", "prod", sizes=[*SIZES, "Standard_E2s_v5"])
     world.run(30)
     assert "prod" not in world.started
+    assert "bake time" not in world.waits("prod")
     world.edit("dev", "prod", template=template("3.0.0"))
     world.until(lambda: "in its bake time" in world.waits("prod"), 60)
     assert world.images("dev") == ["3.0.0"]

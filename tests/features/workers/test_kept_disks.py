@@ -320,6 +320,21 @@ def test_removed_size_of_a_deallocated_vm() -> None:
     assert {found.size for found in web.vms.values()} == {small}
 
 
+def test_size_edited_twice_while_deallocated() -> None:
+    """A deallocated VM gets the last size, although a second edit came before the rollout of the first had ended."""
+    web = _WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
+    web.reach(4)
+    web.needs = 3
+    web.reach(3)
+    web.edit(sizes=["Standard_E2s_v5"])
+    web.until(lambda: len(web.sent("delete")) == 2)
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.run(30)
+    web.needs = 4
+    web.reach(4)
+    assert {found.size for found in web.vms.values()} == {"Standard_D4s_v5"}
+
+
 def test_added_size_spares_a_resized_vm() -> None:
     """A deallocated VM that a person has resized is not replaced for an edit that has only added another size."""
     sizes = ["Standard_D2s_v5"]
