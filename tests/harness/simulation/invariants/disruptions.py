@@ -239,6 +239,7 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
         if fleet.update.rolling and (pool := pool_of(fleet, vm))
         if ((name in fleet.holds or vm.protected) and version_of(vm) != version_in(pool))
         or (keeps_images and version_of(vm).image != version_in(pool).image)
+        or _is_left_by_rollback(fleet, pool, moment, vm)
     }
     return frozenset(
         name
@@ -246,6 +247,17 @@ def _not_waited_for(fleet: Fleet, moment: Moment) -> frozenset[str]:
         if (name in moment.disruption_records and moment.disruption_records[name].is_wanted_out)
         or vm.life.phase in {Phase.STOPPED, Phase.DEALLOCATED}
         or (name not in moment.serving and (name in kept or moment.at - vm.created_at > _DAY))
+    )
+
+
+def _is_left_by_rollback(fleet: Fleet, pool: Pool, moment: Moment, vm: InstanceRecord) -> bool:
+    """Whether ``replace: Never`` keeps a degraded VM whose template was rolled back. Repair does not take it either."""
+    progress = moment.rollout(pool)
+    return (
+        fleet.update.replace is ReplacePolicy.NEVER
+        and bool(progress and progress.state is State.ROLLED_BACK)
+        and version_of(vm) == version_in(pool)
+        and vm.life.phase is Phase.DEGRADED
     )
 
 

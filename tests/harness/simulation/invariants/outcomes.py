@@ -238,10 +238,13 @@ def _has_unfinished_operation(it: Situation) -> bool:
     now, vms = it.now, {**it.now.vms, **it.remains}
     named = {key_of_operation(entry): entry.members for entry in it.fleet.operations}
     for key, reach in parse_operations(now.set_tags.get(tags.OPERATIONS, "")).items():
+        if key not in named:
+            # A removed operation stays on record, in case the edit is undone.
+            continue
         needing = {name for name in vms if reach.is_needed(serial_of(name) or -1)}
         if 0 in reach.passed:
             needing |= {name for name, vm in vms.items() if tags.NEEDS in vm.tags}
-        needing.intersection_update(named.get(key) or vms)
+        needing.intersection_update(named[key] or vms)
         if not (reach.is_complete or (needing and needing <= {*now.roles, *it.remains})):
             return True
     return False
