@@ -88,7 +88,7 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     if is_settled and has_proof and not members.outdated(context, pool, started):
         done = skipped_sizes.as_done(context, pool, replace(started, step=passed))
         # If no size has left the spec, an unlisted one of a deallocated VM is a person's choice.
-        earlier = members.good_version(context, started)
+        earlier = members.good_version(context, started) if started.good == before.target else None
         keeps_sizes = earlier is not None and set(earlier.sizes) <= set(pool.sizes)
         return replace(done, skipped=started.skipped) if keeps_sizes else done
     return started

@@ -335,6 +335,23 @@ def test_size_edited_twice_while_deallocated() -> None:
     assert {found.size for found in web.vms.values()} == {"Standard_D4s_v5"}
 
 
+def test_size_of_an_abandoned_rollout() -> None:
+    """A deallocated VM loses the size of an unfinished rollout, also if the next edit lists all proven sizes again."""
+    small, other = "Standard_D2s_v5", "Standard_D2as_v5"
+    web = _WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(600), sizes=[small])
+    web.hold(vm(1), vm(2))
+    web.needs = 3
+    web.edit(sizes=["Standard_E2s_v5"])
+    web.run(20)
+    web.needs = 2
+    web.until(lambda: web.deallocated, 60)
+    web.edit(sizes=[small, other])
+    web.run(3)
+    web.needs = 3
+    web.reach(3)
+    assert {found.size for found in web.vms.values()} <= {small, other}
+
+
 def test_added_size_spares_a_resized_vm() -> None:
     """A deallocated VM that a person has resized is not replaced for an edit that has only added another size."""
     sizes = ["Standard_D2s_v5"]
