@@ -50,7 +50,8 @@ def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | No
 
 
 def _is_delayed(plan: Plan) -> bool:
-    return any(blocked.reason in REFUSED for blocked in plan.obstacles)
+    """Whether a creation waits. A VM that is kept for lack of a successor is left to ``lasting_waits``: others may go on."""
+    return any(blocked.reason in REFUSED and not blocked.instance for blocked in plan.obstacles)
 
 
 def _is_long_full(refusal: UnavailableOffering) -> bool:

@@ -657,3 +657,21 @@ def test_late_passes_keep_the_stall() -> None:
         web.skip(30)
         web.one_pass()
         assert web.stalled
+
+
+@pytest.mark.parametrize("single", [False, True])
+def test_refused_zone_stalls_after_the_others(single: bool) -> None:
+    """A slot that keeps its VM because its zone was full stalls the fleet only when the other slots have their new VMs."""
+    web = SlotFleet()
+    web.scenario(capacity=(CapacityLimit(0, zone="1"),))
+    for replicas, minutes in ((6, 50), (3, 20)):
+        web.edit(replicas=replicas)
+        web.run(minutes)
+    old = web.vms
+    web.ask(*old)
+    if single:
+        assert any(web.stalls_of_single_passes(1) != [None] for _ in range(8))
+    else:
+        web.until(lambda: web.stalled, 30)
+    assert [record.zone for name, record in web.vms.items() if name in old] == ["1"]
+    assert len(web.serving) == 3
