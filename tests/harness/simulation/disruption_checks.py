@@ -149,6 +149,7 @@ class DisruptionChecker(InvariantChecker):
         self._without_place: set[str] = set()
         self.had_quota = False
         self._broke: set[str] = set()
+        self._quarantined: set[str] = set()
         self._operated: dict[str, float] = {}
         self._passes: dict[tuple[Process, str], _Pass] = {}
         self._operations: Counter[tuple[str, Action]] = Counter()
@@ -295,10 +296,15 @@ class DisruptionChecker(InvariantChecker):
         self._first_spreads[fleet.ref.name] = fleet, self.moment(fleet.ref)
 
     def lost_vms(self, fleet: Fleet, now: Moment) -> set[str]:
-        """Return the VMs that are gone after an eviction notice, or without a request. Their successors go wherever there is room."""
+        """Return the VMs that are gone after an eviction notice or without a request, and those that a person has put into quarantine.
+
+        Their successors go wherever there is room.
+        """
         noticed = {name for name, _ in self.world.notices.sent}
         lost = noticed | (self.began_to_work.keys() - self.deletions_requested)
         gone = (lost - now.vms.keys()) | self._lost_under_reused_name
+        quarantined = self._quarantined - now.members.keys()
+        gone |= {name for name in quarantined if (name, Action.DRAIN) in self.asked}
         return {name for name in gone if name.startswith(f"{fleet.ref.name}-")}
 
     def spread_to_keep(self, fleet: Fleet, now: Moment) -> Moment | None:
@@ -390,6 +396,7 @@ class DisruptionChecker(InvariantChecker):
         self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
+        self._quarantined |= {name for name, role in moment.roles.items() if role.startswith("@")}
         unchanged = {name for name, vm in moment.vms.items() if not is_being_updated(vm)}
         self.before_update |= dict.fromkeys(unchanged, moment)
         self.updated_while_down = (self.updated_while_down | unchanged) - (
@@ -630,6 +637,7 @@ class DisruptionChecker(InvariantChecker):
         if name in self.began_to_work and name not in self.deletions_requested:
             self._lost_under_reused_name.add(name)
         self.world.hooks.forget(name)
+        self._quarantined.discard(name)
         for names in (self.world.workload.busy, self.disrupted, self.deletions_requested):
             names.discard(name)
         for times in (self.stopped, self.began_to_work, self.drains_begun):

@@ -82,6 +82,7 @@ def _scheduled(
     if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
         # It is too late to lower the count, but it must not rise.
         left = _left_by_override(world, fleet, pool, moment)
+        left = max(left, _left_by_maximum(fleet, pool, moment))
         running = max(running, recorded_count(pool, moment) or 0, left)
     elif not all(_has_same(spec, pool) for spec in world.specs_of(fleet.ref)):
         # After an edit, the count falls only when a plan has found that this needs no approval.
@@ -158,6 +159,15 @@ def _left_by_override(world: World, fleet: Fleet, pool: Pool, moment: Moment) ->
     has_ended = has_override and entry.state.override.until <= world.region.clock.at(moment.at)
     own = (vm for vm in moment.members.values() if pool_of(fleet, vm) is pool)
     return min(len(list(own)), entry.highest) if has_ended else 0
+
+
+def _left_by_maximum(fleet: Fleet, pool: Pool, moment: Moment) -> int:
+    """Count the VMs that a lower ``maxReplicas`` has not removed, and the present one allows. They stay in a pool with metrics."""
+    entry = _entry(pool, moment)
+    if entry is None or not pool.autoscale.metrics:
+        return 0
+    own = sum(pool_of(fleet, vm) is pool for vm in moment.members.values())
+    return min(own, entry.uncapped, pool.autoscale.max_replicas)
 
 
 def schedule_begins_in_time(world: World, fleet: Fleet, report: PassReport) -> Iterator[str]:
