@@ -146,7 +146,9 @@ def _home(context: PlanningContext, member: Member, reason: Reason) -> str | Non
 
 
 def _explained(context: PlanningContext, member: Member, refusal: Blocked) -> Blocked:
-    detail = refusal.detail.replace(ONE_VM_TRIES, "no VM that works is given up to try that again")
+    detail = refusal.detail.replace(
+        ONE_VM_TRIES, "a VM that works is given up for another attempt only after an hour"
+    )
     slot = slot_of(context.fleet.ref, member.instance) if context.fleet.identity else None
     if slot is None:
         return replace(refusal, detail=f"no VM could be created in its place: {detail}")
