@@ -67,8 +67,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         if any(_predates_template(context, witness) for witness in witnesses):
             # It counts as an edit, so that new VMs wait for earlier waves.
             idle = replace(idle, is_new=True, edit=next_edit(known))
-        elif context.observed.scale_set and not known:
-            # The record of a failing rollout may be lost, so later waves wait until a VM serves.
+        elif context.observed.scale_set and (not known or _removed_pools(context, known)):
+            # The record of a failing rollout may be lost, or an edited pool renamed, so later waves wait until a VM serves.
             idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
@@ -245,9 +245,15 @@ def inherited(
     return None
 
 
+def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> dict[str, Progress]:
+    """Return the entries of the pools that the spec no longer has."""
+    in_spec = {key_of_pool(pool.name) for pool in context.fleet.pools}
+    return {key: entry for key, entry in known.items() if key not in in_spec}
+
+
 def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:
     """Whether a pool was empty until VMs came from one that has just been removed. For them, it is like a renamed pool."""
-    removed = known.keys() - {key_of_pool(other.name) for other in context.fleet.pools}
+    removed = _removed_pools(context, known)
     own = [vm for vm in context.observed.managed if context.pool_of(vm) is pool] if removed else []
     former = (vm.instance.tags.get(FORMER_POOL) if vm.pool == pool.name else vm.pool for vm in own)
     return bool(own) and all(name and key_of_pool(name) in removed for name in former)
@@ -267,9 +273,8 @@ def _of_former_name(
     own = [member for member in every if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(vm.pool or "") for vm in own if (vm.pool or "") != pool.name)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
-    in_spec = {key_of_pool(other.name) for other in context.fleet.pools}
     with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
-    removed = [entry for entry in known.values() if entry.key not in in_spec]
+    removed = list(_removed_pools(context, known).values())
     # VMs that have lost their tags will come back with the former name.
     if own or context.unclaimed:
         former += [entry for entry in removed if entry.key not in with_vms]

@@ -23,6 +23,7 @@ from controller.core.model.waves import Policy, Wave
 from controller.core.rollout.wave_overview import build_overview
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.operations import TagChange
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.builders import NOW, a_fleet
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, pools, quick, template
@@ -409,3 +410,22 @@ def test_admitted_sizes_outlast_two_edits() -> None:
     world.edit("prod", replicas=2)
     world.run(5)
     assert world.images("prod") == [OLD, OLD]
+
+
+@pytest.mark.slow
+def test_replaced_pool_holds_later_waves() -> None:
+    """A pool that gets another name, size and image is a new one, and later waves wait until one of its VMs serves."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.add(BadTemplate(image=NEW))
+
+    def edit(image: str) -> None:
+        (pool,) = pools(image, new=1)["pools"]
+        world.edit("dev", pools=[pool | {"sizes": ["Standard_E2s_v5"]}])
+        world.edit("prod", pools=[pool])
+
+    edit(NEW)
+    world.run(15)
+    assert (world.state("prod"), world.images("prod")) == ("Waiting", [OLD])
+    edit("3.0.0")
+    world.until(lambda: "prod" in world.started)
+    assert "3.0.0" in world.images("dev")
