@@ -67,8 +67,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         if any(_predates_template(context, witness) for witness in witnesses):
             # It counts as an edit, so that new VMs wait for earlier waves.
             idle = replace(idle, is_new=True, edit=next_edit(known))
-        elif context.observed.scale_set and (not known or _removed_pools(context, known)):
-            # The record of a failing rollout may be lost, or an edited pool renamed, so later waves wait until a VM serves.
+        elif context.observed.scale_set:
+            # The record of a failing rollout may be lost, or a new pool may replace another, so later waves wait until a VM serves.
             idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)

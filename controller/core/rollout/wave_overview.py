@@ -44,8 +44,8 @@ _NOT_MIGRATING = "its migration is paused or goes back"
 _DEALLOCATED = "no VM runs to try it"
 _UNUSED = "no VM runs to try it, and no schedule starts one"
 """Only load or a person can start such a fleet. It matches its spec, so the fleets that wait for it are the stalled ones."""
-_UNTRIED = "no VM has served with its template, which `rollout restart` would try"
-"""Its template is from before ``update`` was added or the tags were lost. Any new VM may prove it, so the wait is no stall."""
+_UNTRIED = "no VM has served with its template, which a new VM or `rollout restart` would try"
+"""The pool is new, or has its template from before ``update`` or a loss of tags. Any new VM may prove it, so the wait is no stall."""
 _ORDER = (
     _FAILED,
     _UNREAD,
@@ -313,7 +313,9 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
     )
     if waits or is_edited(fleet, progress):
         return _WAITING
-    return _UNTRIED if any(one.is_untried for one in progress.values()) else ""
+    # The entry of a removed pool stays with its VMs, and nothing can prove it any more.
+    in_spec = (progress.get(key_of_pool(pool.name)) for pool in fleet.pools)
+    return _UNTRIED if any(one and one.is_untried for one in in_spec) else ""
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:

@@ -216,7 +216,7 @@ def test_lost_tags_complete_no_wave() -> None:
     assert "dev" in build_overview(DEV_FIRST, [(dev, {})], NOW).edit_obstacle(1).detail
 
 
-@pytest.mark.parametrize("also", ["nothing", "VM is lost", "size is added"])
+@pytest.mark.parametrize("also", ["nothing", "VM is lost", "size is added", "edit is reverted"])
 def test_lost_tags_prove_no_template(also: str) -> None:
     """If the first wave loses its tags while all its VMs fail with the new template, the later one waits for the correction."""
     world = ManyFleets(DEV_FIRST, DEV_AND_PROD, update=quick(0, maxSurge=0, maxUnavailable=1))
@@ -230,6 +230,9 @@ def test_lost_tags_prove_no_template(also: str) -> None:
     world.run(4)
     if also == "size is added":
         world.edit("dev", "prod", sizes=[*SIZES, "Standard_E2s_v5"])
+    for sizes in ([*SIZES, "Standard_E2s_v5"], SIZES) if also == "edit is reverted" else ():
+        world.edit("dev", sizes=sizes)
+        world.run(1)
     world.run(30)
     assert "prod" not in world.started
     assert "bake time" not in world.waits("prod")

@@ -412,20 +412,39 @@ def test_admitted_sizes_outlast_two_edits() -> None:
     assert world.images("prod") == [OLD, OLD]
 
 
+def new_pool(image: str) -> list[dict[str, object]]:
+    """A pool that takes over no VM, because it has another size."""
+    return [pools(image, new=1)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}]
+
+
 @pytest.mark.slow
-def test_replaced_pool_holds_later_waves() -> None:
-    """A pool that gets another name, size and image is a new one, and later waves wait until one of its VMs serves."""
+@pytest.mark.parametrize("how", ["replaces", "is added", "is edited and reverted"])
+def test_new_pool_holds_later_waves(how: str) -> None:
+    """Later waves wait until a VM of a new pool serves, because they may get its template as an edit."""
     world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
     world.region.add(BadTemplate(image=NEW))
-
-    def edit(image: str) -> None:
-        (pool,) = pools(image, new=1)["pools"]
-        world.edit("dev", pools=[pool | {"sizes": ["Standard_E2s_v5"]}])
-        world.edit("prod", pools=[pool])
-
-    edit(NEW)
+    kept = pools(old=1)["pools"] * (how == "is added")
+    world.edit("dev", pools=kept + new_pool(NEW))
+    world.edit("prod", **pools(NEW, old=1))
+    world.run(3)
+    for image in ("3.0.0", NEW) if how == "is edited and reverted" else ():
+        world.edit("dev", pools=new_pool(image))
+        world.run(1)
     world.run(15)
     assert (world.state("prod"), world.images("prod")) == ("Waiting", [OLD])
-    edit("3.0.0")
+    world.edit("dev", pools=kept + new_pool("4.0.0"))
+    world.edit("prod", **pools("4.0.0", old=1))
     world.until(lambda: "prod" in world.started)
-    assert "3.0.0" in world.images("dev")
+    assert "4.0.0" in world.images("dev")
+
+
+@pytest.mark.slow
+def test_withdrawn_pool_holds_no_wave() -> None:
+    """A pool that is removed before any of its VMs has served does not hold later waves while these wait for an approval."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.add(BadTemplate(image=NEW))
+    world.edit("dev", pools=new_pool(NEW))
+    world.run(4)
+    world.edit(*ENVS, **pools("3.0.0", old=1))
+    world.until(lambda: "prod" in world.started, 30)
+    assert NEW in world.images("dev")
