@@ -47,6 +47,7 @@ from tests.harness.simulation.moments import (
     is_in_lost_zone,
     limits_of,
     pool_of,
+    recorded_count,
     roles_of,
     slot_number,
     with_fewest_vms,
@@ -112,6 +113,7 @@ class DisruptionChecker(InvariantChecker):
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
+        places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
         slot_parts: The disks and the NIC of the last VM that was requested for each slot.
@@ -141,6 +143,7 @@ class DisruptionChecker(InvariantChecker):
         self.old_vms_taken: set[str] = set()
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
+        self.places_given_up: Counter[str] = Counter()
         self.drains_begun: dict[str, float] = {}
         self.last_disks: dict[tuple[str, str], str] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
@@ -501,6 +504,7 @@ class DisruptionChecker(InvariantChecker):
             self._records_written(process, intent.fleet, change.request.tags)
             if self.world.options.arm and self._is_overtaken(change):
                 return
+            self._note_places_given_up(intent.fleet, change.request.tags)
         moments = self._moments(process, change.ref)
         records = moments[-1].disruption_records.items()
         change.kept_drained = moments[-1].drained & {
@@ -631,6 +635,19 @@ class DisruptionChecker(InvariantChecker):
             self.world.record.hit("traffic restored")
         if isinstance(change.request, ScaleSetRequest):
             self._note_rollouts(change.ref)
+
+    def _note_places_given_up(self, fleet: Fleet, written: Mapping[str, str]) -> None:
+        if self.tags_of(fleet.ref).get(tags.VACATED) in {None, written.get(tags.VACATED)}:
+            return
+        now, name = self.moment(fleet.ref), fleet.ref.name
+        after, empty = replace(now, set_tags=written), 0
+        for pool in fleet.pools:
+            counts = (recorded_count(pool, at) for at in (now, after))
+            old, new = (pool.replicas if count is None else count for count in counts)
+            present = sum(pool_of(fleet, vm) is pool for vm in now.members.values())
+            empty += max(0, old - max(new, present))
+        # A write may be repeated.
+        self.places_given_up[name] = max(self.places_given_up[name], empty)
 
     def _forget_earlier_vm(self, name: str) -> None:
         """Names are used again after a scale set or its tags were lost. A new VM has nothing of the one that had its name."""

@@ -227,17 +227,18 @@ def suspensions_respected(truth: GroundTruth, change: Change) -> None:
     soon = truth.world.region.clock.at(truth.world.now + 60)
     if fleet and any(one.process == verb and one.until > soon for one in fleet.suspensions):
         truth.world.report("I4", f"{verb} is suspended, and is sent for {change.names}")
-    if fleet and fleet.suspended and not _only_withdraws(truth, change):
+    if fleet and fleet.suspended and not _is_allowed_in_pause(truth, change):
         truth.world.report("I4", f"the fleet is paused, and {verb} is sent for {change.names}")
 
 
-def _only_withdraws(truth: GroundTruth, change: Change) -> bool:
-    """A process that stops ends its claim, and a pause cancels the deletion of its fleet (decision 0030)."""
+def _is_allowed_in_pause(truth: GroundTruth, change: Change) -> bool:
+    """A process that stops ends its claim, a pause cancels the deletion of its fleet (decision 0030), and a lost one is restored."""
     found = truth.world.region.world.sets.get(change.ref.id.lower())
     if found is None or not isinstance(change.request, ScaleSetRequest):
         return False
-    changed = {name for name, _ in found.tags.items() ^ change.request.tags.items()}
-    return changed <= {MANAGER} | ({TOMBSTONE} - change.request.tags.keys())
+    changed = {name for name, _ in found.tags.items() ^ change.request.tags.items()} - {MANAGER}
+    restores_pause = changed == {tags.FLEET, tags.PAUSE} and changed.isdisjoint(found.tags)
+    return restores_pause or changed <= {TOMBSTONE} - change.request.tags.keys()
 
 
 def no_creation_while_absent(truth: GroundTruth, change: Change) -> None:

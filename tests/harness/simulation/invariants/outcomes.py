@@ -823,6 +823,7 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     never_worked = before.members.keys() - it.world.checker.began_to_work.keys()
     moved = len(it.world.checker.lost_vms(it.fleet, it.now) | never_worked)
     early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
+    early += it.world.checker.places_given_up[it.fleet.ref.name]
     unreplaced = min(early, limits_of(it.fleet, None).missing) if it.world.events.overrides else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
