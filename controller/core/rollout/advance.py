@@ -185,7 +185,8 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         passed = len(context.fleet.update.steps) + 1
         return skipped_sizes.as_done(context, pool, replace(progress, step=passed))
     if _is_back_unproven(context, pool, progress):
-        return replace(progress.as_idle(is_new=True), image=progress.image)
+        was_untried = progress.is_new or progress.before > 0
+        return replace(progress.as_idle(is_new=was_untried), image=progress.image)
     return _after_failures_and_steps(context, pool, progress)
 
 
@@ -213,7 +214,7 @@ def _has_lost_its_cause(context: PlanningContext, pool: Pool, progress: Progress
 
 
 def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
-    """Whether a revert has no VM left to change, and none that serves or is about to. Its template is then untried."""
+    """Whether a revert has no VM left to change, and none that serves or is about to. The pool is then as before the edit."""
     if progress.state is not State.ROLLING or progress.has_failed or not progress.is_revert:
         return False
     if members.outdated(context, pool, progress) or members.has_served(context, pool, pool):

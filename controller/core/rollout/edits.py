@@ -191,7 +191,8 @@ def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int
     own = (member for member in members.active(context, pool) if not member.adopted)
     # The rollout of an edit is for all VMs, also for those that it had to skip.
     was_for_all = progress.state is State.DONE and progress.good != progress.target
-    is_untried = progress.is_untried or members.is_good_untried(context, pool, progress)
+    good = members.good_version(context, progress) if progress.before else None
+    is_untried = progress.is_untried or (good and not members.has_served(context, pool, good))
     if was_for_all or not (is_untried or any(member.template is None for member in own)):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before

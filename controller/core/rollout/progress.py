@@ -93,6 +93,7 @@ class Progress:
         first: The first serial number that was given out after the rollout, or the rollback, began.
         oldest: VMs with a lower serial number are outdated, whatever their template is.
         before: VMs with a lower number may have a template or size that was only reported. A rollback leaves these alone.
+            It is also set if ``good`` was untried, which a revert restores.
         edit: Counts the edits of the fleet. Pools that were edited together have the same number.
         steps: Identifies the steps that ``step`` refers to; empty in the first.
         failed: How many new VMs have failed.

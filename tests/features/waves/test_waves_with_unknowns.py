@@ -22,7 +22,7 @@ from controller.core.model import tags
 from controller.core.model.waves import Policy, Wave
 from controller.core.rollout.wave_overview import build_overview
 from controller.engine.observe.template_stores import MemoryTemplateStore
-from providers.operations import TagChange
+from providers.operations import PowerOperation, TagChange
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.builders import NOW, a_fleet
 from tests.harness.many_fleets import ManyFleets
@@ -448,3 +448,16 @@ def test_withdrawn_pool_holds_no_wave() -> None:
     world.edit(*ENVS, **pools("3.0.0", old=1))
     world.until(lambda: "prod" in world.started, 30)
     assert NEW in world.images("dev")
+
+
+@pytest.mark.slow
+def test_revert_keeps_an_earlier_proof() -> None:
+    """A template that has served stays proven if an edit is made and reverted while its VM is switched off."""
+    world = ManyFleets(DEV_FIRST, ENVS)
+    world.region.operate(world.fleets["dev"].ref, "dev-000001", PowerOperation.DEALLOCATE)
+    world.run(3)
+    for image in (NEW, OLD):
+        world.edit("dev", template=template(image))
+        world.run(2)
+    world.edit("prod", template=template("3.0.0"))
+    world.until(lambda: "prod" in world.started, 15)
