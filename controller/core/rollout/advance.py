@@ -185,7 +185,7 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         passed = len(context.fleet.update.steps) + 1
         return skipped_sizes.as_done(context, pool, replace(progress, step=passed))
     if _is_back_unproven(context, pool, progress):
-        was_untried = progress.is_new or progress.before > 0
+        was_untried = progress.is_new or progress.was_good_untried
         return replace(progress.as_idle(is_new=was_untried), image=progress.image)
     return _after_failures_and_steps(context, pool, progress)
 

@@ -161,6 +161,7 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
         state=State.ROLLING,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, progress, good),
+        was_good_untried=edits.stays_untried(context, pool, progress, good),
         first=following,
         oldest=0 if is_retry else following,
         image=progress.image if is_followed else "",

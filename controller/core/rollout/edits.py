@@ -158,6 +158,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         is_pause_assumed=before.is_pause_assumed,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, before, good),
+        was_good_untried=stays_untried(context, pool, before, good),
         first=before.first if continues else following,
         oldest=before.oldest if is_restarting else 0,
         image=before.image
@@ -186,13 +187,22 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
     return is_unproven and 0 < before.before <= (serial_of(member.name) or 0)
 
 
+def stays_untried(context: PlanningContext, pool: Pool, before: Progress, good: str) -> bool:
+    """Whether no VM has served with ``good``, to which the rollout after ``before`` returns."""
+    version = versions.find_version(context.observed.versions, good)
+    if before.state is State.DONE or (version and members.has_served(context, pool, version)):
+        return False
+    if before.is_untried:
+        return good == before.target
+    return before.was_good_untried and good == before.good
+
+
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return the serial number below which VMs can have a template or size that no rollout has given them."""
     own = (member for member in members.active(context, pool) if not member.adopted)
     # The rollout of an edit is for all VMs, also for those that it had to skip.
     was_for_all = progress.state is State.DONE and progress.good != progress.target
-    good = members.good_version(context, progress) if progress.before else None
-    is_untried = progress.is_untried or (good and not members.has_served(context, pool, good))
+    is_untried = progress.is_untried or members.is_good_untried(context, pool, progress)
     if was_for_all or not (is_untried or any(member.template is None for member in own)):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before

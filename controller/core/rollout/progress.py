@@ -45,6 +45,7 @@ _FIELDS = {
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
     "d": "",
+    "t": "",
     "n": "",
     "u": "",
     "i": "",
@@ -93,7 +94,6 @@ class Progress:
         first: The first serial number that was given out after the rollout, or the rollback, began.
         oldest: VMs with a lower serial number are outdated, whatever their template is.
         before: VMs with a lower number may have a template or size that was only reported. A rollback leaves these alone.
-            It is also set if ``good`` was untried, which a revert restores.
         edit: Counts the edits of the fleet. Pools that were edited together have the same number.
         steps: Identifies the steps that ``step`` refers to; empty in the first.
         failed: How many new VMs have failed.
@@ -101,6 +101,7 @@ class Progress:
         image: The version of the image of ``target``, if its template says ``latest``.
         good_image: The same for ``good``.
         is_good_admitted: The waves admitted ``good`` while no VM had it.
+        was_good_untried: No VM had served with ``good`` at the last edit. A revert restores that.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
@@ -134,6 +135,7 @@ class Progress:
     is_pause_assumed: bool = False
     skipped: tuple[range, ...] = ()
     is_good_admitted: bool = False
+    was_good_untried: bool = False
 
     @property
     def text(self) -> str:
@@ -157,7 +159,7 @@ class Progress:
         more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
-        flags += ";d" * self.is_good_admitted
+        flags += ";d" * self.is_good_admitted + ";t" * self.was_good_untried
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     def as_idle(self, *, is_new: bool) -> Progress:
@@ -253,6 +255,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         image=more.get("v", ""),
         good_image=more.get("w", ""),
         is_good_admitted="d" in more,
+        was_good_untried="t" in more,
         is_new="n" in more,
         is_undone="u" in more,
         is_followed="i" in more,

@@ -451,11 +451,15 @@ def test_withdrawn_pool_holds_no_wave() -> None:
 
 
 @pytest.mark.slow
-def test_revert_keeps_an_earlier_proof() -> None:
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_revert_keeps_an_earlier_proof(*, is_stored: bool) -> None:
     """A template that has served stays proven if an edit is made and reverted while its VM is switched off."""
     world = ManyFleets(DEV_FIRST, ENVS)
     world.region.operate(world.fleets["dev"].ref, "dev-000001", PowerOperation.DEALLOCATE)
     world.run(3)
+    if not is_stored:
+        world.store = MemoryTemplateStore()
+        world.new_processes()
     for image in (NEW, OLD):
         world.edit("dev", template=template(image))
         world.run(2)
