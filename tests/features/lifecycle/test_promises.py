@@ -183,7 +183,7 @@ def test_no_vm_tries_a_full_zone() -> None:
     web.run(5)
     (work,) = web.plan.disruptions
     assert (vm(1) in web.serving, work.waits.reason) == (True, "Promise")
-    assert "no VM that works is given up" in work.waits.detail
+    assert "another attempt only after an hour" in work.waits.detail
     web.skip((work.waits.until - web.region.clock.now).total_seconds() / 60)
     web.until(lambda: vm(1) not in web.vms, 5)
 
