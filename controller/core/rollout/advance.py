@@ -228,6 +228,9 @@ def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has its turn and no place for one."""
+    good = members.good_version(context, progress) if progress.was_good_untried else None
+    if good and members.has_served(context, pool, good):
+        progress = replace(progress, was_good_untried=False)
     if _is_back_untried(context, pool, progress):
         # Done would count as a trial of the template, and let later waves begin.
         progress = progress.as_idle(is_new=True)
@@ -244,7 +247,9 @@ def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -
     if progress.state is not State.ROLLING or progress.has_failed or not progress.is_revert:
         return False
     is_over = not members.outdated(context, pool, progress)
-    return is_over and members.is_good_untried(context, pool, progress)
+    return (
+        is_over and progress.was_good_untried and members.is_good_untried(context, pool, progress)
+    )
 
 
 def _has_nothing_to_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

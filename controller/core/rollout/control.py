@@ -86,7 +86,7 @@ def _is_only_restart(progress: Progress) -> bool:
 def _has_no_proof(progress: Progress) -> bool:
     """Whether the template of the spec is untried, or only a restart that has not ended tries it."""
     is_on_trial = _is_only_restart(progress) and progress.good == progress.target
-    return progress.is_untried or (is_on_trial and progress.is_new)
+    return progress.is_untried or (is_on_trial and (progress.is_new or progress.was_good_untried))
 
 
 def refusal(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:

@@ -192,12 +192,16 @@ def _without_skipped(context: PlanningContext, pool: Pool, progress: Progress) -
 
 
 def _ended(context: PlanningContext, progress: Progress) -> Progress:
+    pause = None if progress.has_failed else progress.pause
+    if progress.was_good_untried:
+        # Done would count as a trial of the template, and let later waves begin.
+        return replace(progress.as_idle(is_new=True), pause=pause, image=progress.good_image)
     return Progress(
         key=progress.key,
         target=progress.target,
         state=State.DONE,
         step=len(context.fleet.update.steps) + 1,
-        pause=None if progress.has_failed else progress.pause,
+        pause=pause,
         good=progress.good,
         first=progress.first,
         image=progress.good_image,

@@ -101,7 +101,7 @@ class Progress:
         image: The version of the image of ``target``, if its template says ``latest``.
         good_image: The same for ``good``.
         is_good_admitted: The waves admitted ``good`` while no VM had it.
-        was_good_untried: No VM had served with ``good`` at the last edit. A revert restores that.
+        was_good_untried: No VM has served with ``good``. A revert restores that.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.

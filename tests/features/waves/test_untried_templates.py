@@ -1,0 +1,122 @@
+"""A template with which no VM has served holds later waves, also after rollouts that were withdrawn."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from controller.core.acceptance.selector import parse_selector
+from controller.core.model.waves import Policy, Wave
+from providers.operations import PowerOperation
+from providers.simulated.world.scenario import BadTemplate
+from tests.harness.many_fleets import ManyFleets
+from tests.harness.running_fleet import NEW, OLD, pools, quick
+
+pytestmark = pytest.mark.slow
+
+DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
+ENVS = {"dev": "dev", "prod": "prod"}
+BROKEN, LATER = "30.0.1", "30.0.2"
+
+
+def _edit(world: ManyFleets, image: str, **following: Any) -> None:
+    """Give the added pool of dev an image, which it follows if that is ``latest``."""
+    added = pools(image, new=1)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+    follow = {"follow": True, "minAgeDays": 0, **following}
+    update = quick(0, image=follow) if image == "latest" else quick(0)
+    world.edit("dev", pools=[*pools(old=1)["pools"], added], update=update)
+    world.run(1)
+
+
+def _switch_off(world: ManyFleets, name: str = "dev-000002") -> None:
+    world.region.operate(world.fleets["dev"].ref, name, PowerOperation.DEALLOCATE)
+    world.run(3)
+
+
+def _untried(image: str) -> ManyFleets:
+    """Add a pool to dev whose only VM never serves and is switched off."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.publish_image(BROKEN)
+    world.region.add(BadTemplate(image=BROKEN))
+    _edit(world, image)
+    world.run(2)
+    _switch_off(world)
+    return world
+
+
+def _assert_prod_waits(world: ManyFleets) -> None:
+    world.edit("prod", **pools(BROKEN, old=1))
+    world.run(12)
+    assert world.images("prod") == [OLD]
+    assert "no VM has served with its template" in world.waits("prod")
+
+
+def test_revert_after_a_retry() -> None:
+    """An edit that is undone, restarted and reverted does not prove the template before it."""
+    world = _untried(BROKEN)
+    _edit(world, NEW)
+    for command in ("undo", "restart"):
+        world.command("dev", command)
+        world.run(1)
+    _edit(world, BROKEN)
+    _assert_prod_waits(world)
+
+
+def test_undone_restart_after_a_revert() -> None:
+    """A restart that is undone proves nothing, also if an edit was made and reverted meanwhile."""
+    world = _untried(BROKEN)
+    world.command("dev", "restart")
+    for image in (NEW, BROKEN):
+        _edit(world, image)
+    world.command("dev", "undo")
+    _assert_prod_waits(world)
+
+
+@pytest.mark.parametrize("is_edited", [True, False])
+def test_skipped_version(*, is_edited: bool) -> None:
+    """A followed version that no VM got proves nothing, whether a reverted edit or ``skip`` ends its rollout."""
+    world = _untried("latest")
+    world.region.publish_image(LATER)
+    world.skip(1)
+    world.run(2)
+    if is_edited:
+        _edit(world, NEW)
+    _edit(world, "latest", skip=[LATER])
+    _assert_prod_waits(world)
+
+
+def _assert_prod_begins(world: ManyFleets) -> None:
+    world.edit("prod", **pools(NEW, old=1))
+    world.until(lambda: "prod" in world.started, 12)
+
+
+def test_proof_during_a_rollout_counts() -> None:
+    """A template whose first VM serves only after the next edit is proven, also if that VM is off at the revert."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    _edit(world, NEW)
+    world.command("dev", "pause")
+    _edit(world, LATER)
+    world.run(8)
+    _switch_off(world)
+    _edit(world, NEW)
+    world.command("dev", "resume")
+    _assert_prod_begins(world)
+
+
+def test_older_vm_takes_no_proof_away() -> None:
+    """A template that has served beside an older VM stays proven if an edit is reverted while its own VM is off."""
+    world = ManyFleets(DEV_FIRST, ENVS, update=None, **pools(old=1))
+    world.edit("dev", **pools(NEW, old=1))
+    world.run(2)
+    world.edit(*ENVS, update=quick(0))
+    world.run(2)
+    world.edit("dev", **pools(NEW, old=2))
+    world.run(8)
+    _switch_off(world, "dev-000001")
+    _switch_off(world)
+    for image in (LATER, NEW):
+        world.edit("dev", **pools(image, old=2))
+        world.run(2)
+    _assert_prod_begins(world)
