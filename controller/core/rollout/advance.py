@@ -33,7 +33,7 @@ from controller.core.rollout.progress import (
     key_of_pool,
     read_progress,
 )
-from controller.core.rollout.wave_turn import can_try, decide, lacks_turn
+from controller.core.rollout.wave_turn import as_untried, can_try, decide, lacks_turn
 from controller.core.rollout.wave_turn import new_tag_value as wave_value
 from controller.spec.values import Action, ReplacePolicy
 
@@ -175,7 +175,7 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
     progress = _after_refusals(context, pool, _with_image_version(context, pool, progress))
     progress = steps.after_edit_of_steps(context, pool, progress)
     if _has_lost_its_cause(context, pool, progress):
-        progress = replace(progress.as_idle(is_new=False), image=progress.image)
+        progress = progress.as_idle(is_new=False)
     if _has_nothing_to_try(context, pool, progress):
         pause = None if progress.has_failed else progress.pause
         oldest = progress.oldest if progress.is_followed else 0
@@ -185,8 +185,7 @@ def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progre
         passed = len(context.fleet.update.steps) + 1
         return skipped_sizes.as_done(context, pool, replace(progress, step=passed))
     if _is_back_unproven(context, pool, progress):
-        was_untried = progress.is_new or progress.was_good_untried
-        return replace(progress.as_idle(is_new=was_untried), image=progress.image)
+        return progress.as_idle(is_new=progress.is_new or progress.was_good_untried)
     return _after_failures_and_steps(context, pool, progress)
 
 
@@ -228,12 +227,10 @@ def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has its turn and no place for one."""
-    good = members.good_version(context, progress) if progress.was_good_untried else None
-    if good and members.has_served(context, pool, good):
+    if progress.was_good_untried and not members.lacks_proof(context, pool, progress):
         progress = replace(progress, was_good_untried=False)
     if _is_back_untried(context, pool, progress):
-        # Done would count as a trial of the template, and let later waves begin.
-        progress = progress.as_idle(is_new=True)
+        progress = as_untried(context, pool, progress)
     if not progress.is_untried:
         return progress
     is_proven = members.has_served(context, pool, pool)

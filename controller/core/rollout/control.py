@@ -83,12 +83,6 @@ def _is_only_restart(progress: Progress) -> bool:
     return progress.state is State.ROLLING and progress.oldest > 0 and not progress.has_earlier
 
 
-def _has_no_proof(progress: Progress) -> bool:
-    """Whether the template of the spec is untried, or only a restart that has not ended tries it."""
-    is_on_trial = _is_only_restart(progress) and progress.good == progress.target
-    return progress.is_untried or (is_on_trial and (progress.is_new or progress.was_good_untried))
-
-
 def refusal(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
     """Return why a command cannot be carried out, or an empty text."""
     progress = {
@@ -123,9 +117,8 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
     match command:
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
-        case Command.UNDO if _is_only_restart(progress) and _has_no_proof(progress):
-            # Done would count as a trial of the template, and let later waves begin.
-            return progress.as_idle(is_new=True)
+        case Command.UNDO if _is_only_restart(progress) and progress.was_good_untried:
+            return wave_turn.as_untried(context, pool, progress)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1
             image = progress.image or progress.good_image
@@ -155,19 +148,20 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
     following = context.open_serials.serials.next
     is_retry = progress.state is State.ROLLED_BACK and good != progress.target
     is_followed = progress.is_followed and progress.has_failed
+    is_good_untried = edits.stays_untried(context, pool, progress, good)
     return Progress(
         key=progress.key,
         target=progress.target,
         state=State.ROLLING,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, progress, good),
-        was_good_untried=edits.stays_untried(context, pool, progress, good),
+        was_good_untried=is_good_untried,
         first=following,
         oldest=0 if is_retry else following,
         image=progress.image if is_followed else "",
         is_followed=is_followed,
         good_image=good_image,
-        is_new=good != progress.target or _has_no_proof(progress),
+        is_new=good != progress.target or is_good_untried,
         before=edits.older_below(context, pool, progress),
         edit=edits.next_edit(advance.advance(context)),
         baseline=progress.baseline,

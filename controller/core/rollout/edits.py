@@ -135,7 +135,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         pool.template, previous.template.fingerprint
     )
     continues = same_template and before.state is State.ROLLING and not before.is_followed
-    is_good_untried = before.is_untried and good == before.target
+    is_good_untried = stays_untried(context, pool, before, good)
     is_proven = (
         created_from(pool.template, proven.template.fingerprint)
         if proven and not is_good_untried
@@ -158,7 +158,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         is_pause_assumed=before.is_pause_assumed,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, before, good),
-        was_good_untried=stays_untried(context, pool, before, good),
+        was_good_untried=is_good_untried,
         first=before.first if continues else following,
         oldest=before.oldest if is_restarting else 0,
         image=before.image
@@ -189,12 +189,11 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
 
 def stays_untried(context: PlanningContext, pool: Pool, before: Progress, good: str) -> bool:
     """Whether no VM has served with ``good``, to which the rollout after ``before`` returns."""
-    version = versions.find_version(context.observed.versions, good)
-    if before.state is State.DONE or (version and members.has_served(context, pool, version)):
-        return False
-    if before.is_untried:
-        return good == before.target
-    return before.was_good_untried and good == before.good
+    if before.is_untried and good == before.target:
+        version = versions.find_version(context.observed.versions, good)
+        return not (version and members.has_served(context, pool, version))
+    is_same = before.state is not State.DONE and good == before.good
+    return is_same and members.lacks_proof(context, pool, before)
 
 
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:

@@ -176,7 +176,7 @@ def _chosen_again(context: PlanningContext, pool: Pool, progress: Progress, edit
         return progress
     version = _due(context, pool, progress.good_image)
     if not version:
-        return _ended(context, progress)
+        return _ended(context, pool, progress)
     if version == progress.image:
         return progress
     return _started(context, pool, progress, version, edit)
@@ -188,14 +188,16 @@ def _without_skipped(context: PlanningContext, pool: Pool, progress: Progress) -
         is_possible = failures.rollback_obstacle(context, progress) is None
         undone = replace(failures.rolled_back(context, progress), is_undone=True)
         return undone if is_possible else progress
-    return progress if members.outdated(context, pool, progress) else _ended(context, progress)
+    if members.outdated(context, pool, progress):
+        return progress
+    return _ended(context, pool, progress)
 
 
-def _ended(context: PlanningContext, progress: Progress) -> Progress:
+def _ended(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     pause = None if progress.has_failed else progress.pause
     if progress.was_good_untried:
-        # Done would count as a trial of the template, and let later waves begin.
-        return replace(progress.as_idle(is_new=True), pause=pause, image=progress.good_image)
+        untried = wave_turn.as_untried(context, pool, progress)
+        return replace(untried, pause=pause, image=progress.good_image)
     return Progress(
         key=progress.key,
         target=progress.target,

@@ -282,9 +282,20 @@ def is_healthy(context: PlanningContext, member: Member) -> bool:
     )
 
 
-def has_served(context: PlanningContext, pool: Pool, version: Pool | PoolVersion) -> bool:
-    """Whether a VM of a pool shows that a template works with one of its sizes."""
-    return any(is_updated(version, vm) and is_healthy(context, vm) for vm in active(context, pool))
+def has_served(
+    context: PlanningContext, pool: Pool, version: Pool | PoolVersion, image: str = ""
+) -> bool:
+    """Whether a VM of a pool shows that a template works with one of its sizes, and with the version ``image`` if that is given."""
+    with_image = (vm for vm in active(context, pool) if image in {"", vm.instance.image_version})
+    return any(is_updated(version, vm) and is_healthy(context, vm) for vm in with_image)
+
+
+def lacks_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether the template to return to is recorded as untried, and no VM serves with it now."""
+    if not progress.was_good_untried:
+        return False
+    good = good_version(context, progress)
+    return not (good and has_served(context, pool, good, progress.good_image))
 
 
 def is_good_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

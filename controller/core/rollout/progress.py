@@ -101,7 +101,7 @@ class Progress:
         image: The version of the image of ``target``, if its template says ``latest``.
         good_image: The same for ``good``.
         is_good_admitted: The waves admitted ``good`` while no VM had it.
-        was_good_untried: No VM has served with ``good``. A revert restores that.
+        was_good_untried: No VM has served with ``good`` and ``good_image``. A revert restores that.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
@@ -165,7 +165,8 @@ class Progress:
     def as_idle(self, *, is_new: bool) -> Progress:
         """Return the entry after a rollout was withdrawn. ``is_new``: the template of the spec is untried."""
         idle = Progress(self.key, self.target, State.IDLE, pause=self.pause, is_new=is_new)
-        return replace(idle, edit=self.edit, baseline=self.baseline)
+        image = self.image or self.good_image
+        return replace(idle, edit=self.edit, baseline=self.baseline, image=image)
 
     def has_skipped(self, serial: int) -> bool:
         """Whether a finished rollout had to leave the size of the VM with this serial number."""

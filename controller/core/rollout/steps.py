@@ -188,7 +188,7 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):
         return progress
     # A revert has no steps, and a person can skip them. Done would count as a trial of the template, and let later waves begin.
-    is_done = new or (progress.is_revert and old)
+    is_done = new or (progress.is_revert and old and not progress.was_good_untried)
     return skipped_sizes.as_done(context, pool, progress) if is_done else progress
 
 

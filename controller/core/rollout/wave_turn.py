@@ -194,6 +194,17 @@ def was_admitted(context: PlanningContext, before: Progress, good: str) -> bool:
     return before.is_good_admitted and good == before.good
 
 
+def as_untried(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Return the entry of a pool that is back at an untried template. Done would count as a trial, and let later waves begin.
+
+    If new VMs could get that template while the withdrawn rollout waited, it needs no turn now.
+    """
+    idle, record = progress.as_idle(is_new=True), stored_record(context)
+    if record is None or is_good_unproven(context, pool, progress):
+        return idle
+    return replace(idle, edit=min(idle.edit, record.admitted))
+
+
 def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     is_known = members.good_version(context, progress) is not None
     return is_known and not is_good_unproven(context, pool, progress)

@@ -46,11 +46,11 @@ def _untried(image: str) -> ManyFleets:
     return world
 
 
-def _assert_prod_waits(world: ManyFleets) -> None:
+def _assert_prod_waits(world: ManyFleets, why: str = "no VM has served with its template") -> None:
     world.edit("prod", **pools(BROKEN, old=1))
     world.run(12)
     assert world.images("prod") == [OLD]
-    assert "no VM has served with its template" in world.waits("prod")
+    assert why in world.waits("prod")
 
 
 def test_revert_after_a_retry() -> None:
@@ -120,3 +120,122 @@ def test_older_vm_takes_no_proof_away() -> None:
         world.edit("dev", **pools(image, old=2))
         world.run(2)
     _assert_prod_begins(world)
+
+
+@pytest.mark.parametrize("end", ["skip", "delete", "undo"])
+def test_withdrawn_rollout_keeps_the_turn(end: str) -> None:
+    """A pool of a later wave can still grow after a version or a restart that waited for dev is withdrawn."""
+    follow = {"follow": True, "minAgeDays": 0}
+    world = ManyFleets(DEV_FIRST, ENVS, update=quick(0, image=follow), **pools("latest", old=1))
+    world.region.add(BadTemplate(image=LATER))
+
+    def edit_prod(count: int, **following: object) -> None:
+        added = pools("latest", new=count)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+        update = quick(0, image=follow | following)
+        world.edit("prod", pools=[*pools("latest", old=1)["pools"], added], update=update)
+
+    edit_prod(1)
+    world.run(1)
+    world.skip(0.05)
+    world.region.operate(world.fleets["prod"].ref, "prod-000002", PowerOperation.DEALLOCATE)
+    world.run(5)
+    world.region.publish_image(LATER)
+    world.skip(1)
+    world.until(lambda: world.state("dev") == "RolledBack", 40)
+    skip = {} if end == "delete" else {"skip": [LATER]}
+    if end == "delete":
+        world.region.delete_image(LATER)
+    edit_prod(1, **skip)
+    world.skip(1)
+    world.run(3)
+    for command in ("restart", "undo") if end == "undo" else ():
+        world.command("prod", command)
+        world.run(3)
+    edit_prod(2, **skip)
+    world.run(10)
+    assert len(world.images("prod")) == 3, world.reports["prod"].plan.notes
+
+
+def _sizes(world: ManyFleets, *sizes: str) -> None:
+    added = pools(BROKEN, new=1)["pools"][0] | {"sizes": ["Standard_E2s_v5", *sizes]}
+    world.edit("dev", pools=[*pools(old=1)["pools"], added])
+    world.run(1)
+
+
+@pytest.mark.parametrize("between", ["image", "size"])
+def test_added_size_proves_nothing(between: str) -> None:
+    """A second edit that has the untried template and one more size is no trial."""
+    world = _untried(BROKEN)
+    if between == "image":
+        _edit(world, NEW)
+    else:
+        _sizes(world, "Standard_E8s_v5")
+    _sizes(world, "Standard_E4s_v5")
+    _assert_prod_waits(world, "rolling out: dev")
+
+
+def test_proof_during_a_restart_counts() -> None:
+    """A template that has served during a restart stays proven if that is undone while its VM is off."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    _edit(world, NEW)
+    world.command("dev", "pause")
+    world.command("dev", "restart")
+    world.command("dev", "pause")
+    world.run(8)
+    _switch_off(world)
+    world.command("dev", "undo")
+    world.command("dev", "resume")
+    _assert_prod_begins(world)
+
+
+def test_later_version_proves_no_earlier_one() -> None:
+    """A VM that serves with a later version does not prove the version to return to."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.publish_image(BROKEN)
+    world.region.add(BadTemplate(image=BROKEN))
+    _edit(world, "latest")
+    world.run(2)
+    world.region.publish_image(LATER)
+    world.skip(1)
+    world.until(lambda: LATER in world.images("dev"), 10)
+    world.command("dev", "pause")
+    world.run(6)
+    world.region.delete_one(world.fleets["dev"].ref, "dev-000003")
+    _edit(world, "latest", skip=[LATER])
+    world.run(4)
+    _assert_prod_waits(world)
+
+
+def test_undone_restart_keeps_the_version() -> None:
+    """A restart that is undone after a revert leaves the pool on its version of the image."""
+    world = _untried("latest")
+    young = {"minAgeDays": 7}
+    _edit(world, "latest", **young)
+    world.command("dev", "restart")
+    for image in (NEW, "latest"):
+        _edit(world, image, **young)
+    world.region.publish_image(LATER)
+    world.skip(1)
+    world.run(1)
+    world.region.delete_one(world.fleets["dev"].ref, "dev-000002")
+    world.command("dev", "undo")
+    world.run(6)
+    assert LATER not in world.images("dev")
+
+
+def test_revert_beside_a_skipped_vm() -> None:
+    """A revert that has to leave a VM of the edit does not prove the template before it."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.add(BadTemplate(image=BROKEN), BadTemplate(image=LATER))
+
+    def edit(image: str, count: int) -> None:
+        added = pools(image, new=count)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+        world.edit("dev", pools=[*pools(old=1)["pools"], added])
+        world.run(3)
+
+    edit(BROKEN, 1)
+    _switch_off(world)
+    edit(LATER, 2)
+    _switch_off(world, "dev-000003")
+    edit(BROKEN, 2)
+    _assert_prod_waits(world, "rolling out: dev")
