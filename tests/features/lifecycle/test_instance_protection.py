@@ -9,7 +9,7 @@ import pytest
 
 from providers.simulated.world.records import DeletedInstance
 from tests.features.cost.priced import OTHER, PricedFleet
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -85,3 +85,25 @@ def test_stall_names_the_vm(keep: Callable[[RunningFleet, str], None]) -> None:
     messages = {found.type: found.message for found in web.last.status.conditions}
     assert messages["Stalled"].startswith(f"{vm(2)}: ")
     assert messages["Locked"] == messages["Stalled"]
+
+
+@pytest.mark.parametrize("keep", [protect, RunningFleet.hold])
+def test_held_rollout_bakes_once(keep: Callable[..., None]) -> None:
+    """If the old VMs turn out to be kept, the bake time does not begin again, and the rollout rests until they are free."""
+    web = RunningFleet(update=quick(5))
+    web.edit(NEW)
+    web.until(lambda: web.images == {NEW: 1, OLD: 2})
+    old = [name for name, found in web.vms.items() if found.image_version == OLD]
+    keep(web, *old)
+    web.run(15)
+    web.forget()
+
+    web.run(30)
+
+    rollouts = [done.report.plan.rollouts[0] for done in web.passes]
+    assert all(rollout.held and rollout.state == "Rolling" for rollout in rollouts)
+    assert web.requests == []
+    for name in old:
+        web.region.world.store(replace(web.vms[name], protected=False))
+    web.hold(*old, value=None)
+    web.converge()
