@@ -136,6 +136,11 @@ class PoolRollout:
         """Whether the pool returns, or has returned, to its earlier template."""
         return self.state == "RolledBack"
 
+    @property
+    def is_running(self) -> bool:
+        """Whether it, or its rollback, has begun, and no person holds it."""
+        return (self.state == "Rolling" or self.is_rolled_back) and not self.held
+
 
 _OLD_VM_WORDS = {"stopTraffic": "stop new connections", "allowTraffic": "allow new connections"}
 

@@ -196,6 +196,8 @@ def _after_failures_and_steps(context: PlanningContext, pool: Pool, progress: Pr
     progress = failures.after_failures(context, pool, progress)
     if progress.pause or progress.state is not State.ROLLING:
         return progress
+    if steps.is_held(context, pool, progress):
+        return replace(progress, serving_since=None)
     return steps.after_steps(context, pool, progress)
 
 

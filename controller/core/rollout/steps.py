@@ -183,9 +183,6 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     new = [
         one for one in members.updated(context, pool, progress) if members.is_healthy(context, one)
     ]
-    if is_held(context, pool, progress):
-        # No bake time begins, but one that runs may end: instance protection is seen only when the next step takes a VM.
-        return _next_step(context, pool, progress, len(new)) if progress.serving_since else progress
     progress = _next_step(context, pool, _skip_proven(context, pool, progress, new), len(new))
     old = len(members.outdated(context, pool, progress))
     if present_step(context.fleet, progress) or old > len(skipped(context, pool, progress)):

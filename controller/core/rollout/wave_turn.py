@@ -183,14 +183,16 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
 
 def is_good_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the template and sizes to return to have neither served here nor passed the waves with an earlier edit."""
-    return not progress.is_good_admitted and members.is_good_untried(context, pool, progress)
+    if progress.is_good_admitted:
+        return False
+    return progress.was_good_untried or members.is_good_untried(context, pool, progress)
 
 
 def was_admitted(context: PlanningContext, before: Progress, good: str) -> bool:
-    """Whether the waves admitted ``good``, to which the rollout after ``before`` returns, while no VM had it."""
+    """Whether ``good``, to which the rollout after ``before`` returns, had its turn while no VM had it. A new pool needs none."""
     if before.is_untried and good == before.target:
         record = stored_record(context)
-        return record is not None and 0 < before.edit <= record.admitted
+        return before.edit <= (record.admitted if record else 0)
     return before.is_good_admitted and good == before.good
 
 

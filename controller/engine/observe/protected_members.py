@@ -1,4 +1,4 @@
-"""Reads Azure's instance protection of the VMs that a plan deletes, or whose part of a cost limit it gives away.
+"""Reads Azure's instance protection of the VMs that a plan deletes, that a rollout waits for, or whose part of a cost limit it gives away.
 
 Azure shows the protection only for one VM at a time, so it is read for the candidates alone: of deletions, as many as one batch has.
 Without the permission to read it, deletions continue as if there were none.
@@ -15,6 +15,7 @@ from controller.core.cost.record import parse_record
 from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
+from controller.core.protection.disruption_blockers import LASTING
 from controller.core.scaling.batches import MAX_DELETE_BATCH, delete_batch
 from controller.engine.observe.retries import read_with_retries
 from controller.spec.values import Action
@@ -68,7 +69,22 @@ def _candidates(observation: FleetObservation, planned: Plan) -> frozenset[str]:
         if one.reason is Reason.WARM_POOL and one.action is Action.DEALLOCATE
     )
     deleted = (*planned.victims[:MAX_DELETE_BATCH], *delete_batch(observation.fleet, planned))
-    return frozenset((*deleted, *begun, *parked, *_freeing_money(observation.observed, planned)))
+    freeing = _freeing_money(observation.observed, planned)
+    return frozenset((*deleted, *begun, *parked, *freeing, *_awaited(planned)))
+
+
+def _awaited(planned: Plan) -> list[str]:
+    """Return one VM of each rollout that takes none now and has some to replace. If all of them are protected, it is held or done."""
+    drifted = [work for work in planned.disruptions if work.reason is Reason.DRIFTED]
+    running = {rollout.pool for rollout in planned.rollouts if rollout.is_running}
+    waiting = running - {work.pool for work in drifted if work.stage is not Stage.PENDING}
+    replaceable = {
+        work.pool: work.instance
+        for work in drifted
+        if work.pool in waiting and work.action is Action.REPLACE
+        if not (work.waits and work.waits.reason in LASTING)
+    }
+    return list(replaceable.values())
 
 
 def _freeing_money(observed: Observed, planned: Plan) -> list[str]:

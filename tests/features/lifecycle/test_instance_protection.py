@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from providers.simulated.world.records import DeletedInstance
+from providers.simulated.world.scenario import BadTemplate
 from tests.features.cost.priced import OTHER, PricedFleet
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 
@@ -87,13 +88,26 @@ def test_stall_names_the_vm(keep: Callable[[RunningFleet, str], None]) -> None:
     assert messages["Locked"] == messages["Stalled"]
 
 
-@pytest.mark.parametrize("keep", [protect, RunningFleet.hold])
-def test_held_rollout_bakes_once(keep: Callable[..., None]) -> None:
-    """If the old VMs turn out to be kept, the bake time does not begin again, and the rollout rests until they are free."""
+LIKE_A_HOLD = pytest.mark.parametrize("keep", [protect, RunningFleet.hold])
+
+
+def _with_image(web: RunningFleet, image: str) -> list[str]:
+    return [name for name, found in web.vms.items() if found.image_version == image]
+
+
+def _free(web: RunningFleet, *names: str) -> None:
+    for name in names:
+        web.region.world.store(replace(web.vms[name], protected=False))
+    web.hold(*names, value=None)
+
+
+@LIKE_A_HOLD
+def test_held_rollout_rests(keep: Callable[..., None]) -> None:
+    """If the old VMs are kept during a bake time, the rollout is held in each pass until they are free."""
     web = RunningFleet(update=quick(5))
     web.edit(NEW)
     web.until(lambda: web.images == {NEW: 1, OLD: 2})
-    old = [name for name, found in web.vms.items() if found.image_version == OLD]
+    old = _with_image(web, OLD)
     keep(web, *old)
     web.run(15)
     web.forget()
@@ -103,7 +117,49 @@ def test_held_rollout_bakes_once(keep: Callable[..., None]) -> None:
     rollouts = [done.report.plan.rollouts[0] for done in web.passes]
     assert all(rollout.held and rollout.state == "Rolling" for rollout in rollouts)
     assert web.requests == []
-    for name in old:
-        web.region.world.store(replace(web.vms[name], protected=False))
-    web.hold(*old, value=None)
+    _free(web, *old)
     web.converge()
+
+
+@LIKE_A_HOLD
+def test_held_majority_keeps_the_last_bake_time(keep: Callable[..., None]) -> None:
+    """If most VMs are kept during the last bake time, they still get one when they follow."""
+    web = RunningFleet(replicas=4, update=quick(10))
+    web.hold(vm(1), vm(2))
+    web.edit(NEW)
+    web.until(lambda: web.images == {NEW: 2, OLD: 3})
+    web.run(5)
+    old = _with_image(web, OLD)
+    keep(web, *old)
+    web.run(25)
+    _free(web, *old)
+    web.until(lambda: web.rollout.state == "Done")
+    assert web.minute >= web.sent("create")[-1].minute + 10, web.transcript()
+
+
+@LIKE_A_HOLD
+def test_kept_minority_ends_outside_the_window(keep: Callable[..., None]) -> None:
+    """A rollout whose only old VM is kept is done after its bake time, also if the window has closed by then."""
+    web = RunningFleet(replicas=3, update=quick(10))
+    keep(web, vm(1))
+    web.edit(NEW)
+    web.until(lambda: web.images == {NEW: 2, OLD: 1})
+    web.edit(update=quick(10, windows={"deny": [{"from": "2020-01-01", "until": "2040-01-01"}]}))
+    web.run(60)
+    assert web.rollout.state == "Done", web.transcript()
+
+
+@LIKE_A_HOLD
+def test_rollback_with_only_a_kept_vm_left_is_over(keep: Callable[..., None]) -> None:
+    """A VM that fails later is not blamed on a rollback that has only a kept VM left."""
+    web = RunningFleet(update=quick(30))
+    web.edit(NEW)
+    web.until(lambda: web.images == {NEW: 1, OLD: 2})
+    keep(web, *_with_image(web, NEW))
+    web.command("undo")
+    web.run(10)
+    web.region.add(BadTemplate(image=OLD, since=web.region.clock.elapsed))
+    web.missing = 3
+    web.edit(replicas=6)
+    web.run(50)
+    assert web.stalled == "RolledBack", web.transcript()

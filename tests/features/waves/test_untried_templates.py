@@ -19,12 +19,13 @@ pytestmark = pytest.mark.slow
 DEV_FIRST = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
 ENVS = {"dev": "dev", "prod": "prod"}
 BROKEN, LATER = "30.0.1", "30.0.2"
+FOLLOW = {"follow": True, "minAgeDays": 0}
 
 
 def _edit(world: ManyFleets, image: str, **following: Any) -> None:
     """Give the added pool of dev an image, which it follows if that is ``latest``."""
     added = pools(image, new=1)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
-    follow = {"follow": True, "minAgeDays": 0, **following}
+    follow = FOLLOW | following
     update = quick(0, image=follow) if image == "latest" else quick(0)
     world.edit("dev", pools=[*pools(old=1)["pools"], added], update=update)
     world.run(1)
@@ -125,13 +126,12 @@ def test_older_vm_takes_no_proof_away() -> None:
 @pytest.mark.parametrize("end", ["skip", "delete", "undo"])
 def test_withdrawn_rollout_keeps_the_turn(end: str) -> None:
     """A pool of a later wave can still grow after a version or a restart that waited for dev is withdrawn."""
-    follow = {"follow": True, "minAgeDays": 0}
-    world = ManyFleets(DEV_FIRST, ENVS, update=quick(0, image=follow), **pools("latest", old=1))
+    world = ManyFleets(DEV_FIRST, ENVS, update=quick(0, image=FOLLOW), **pools("latest", old=1))
     world.region.add(BadTemplate(image=LATER))
 
     def edit_prod(count: int, **following: object) -> None:
         added = pools("latest", new=count)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
-        update = quick(0, image=follow | following)
+        update = quick(0, image=FOLLOW | following)
         world.edit("prod", pools=[*pools("latest", old=1)["pools"], added], update=update)
 
     edit_prod(1)
@@ -239,3 +239,54 @@ def test_revert_beside_a_skipped_vm() -> None:
     _switch_off(world, "dev-000003")
     edit(BROKEN, 2)
     _assert_prod_waits(world, "rolling out: dev")
+
+
+def _both_untried(version: str, **update: object) -> ManyFleets:
+    """Give both fleets a broken template together with ``update``, so that prod waits for a trial in dev."""
+    world = ManyFleets(DEV_FIRST, ENVS, update=None, **pools(old=1))
+    world.region.publish_image(BROKEN)
+    world.region.add(BadTemplate(image=BROKEN))
+    world.edit(*ENVS, update=quick(0, **update), **pools(version, old=1))
+    world.run(4)
+    return world
+
+
+def test_undone_restart_of_an_empty_pool_gives_no_turn() -> None:
+    """A pool that waits for dev still does after a restart is undone while it has no VM."""
+    world = _both_untried(BROKEN)
+    world.command("prod", "restart")
+    world.edit("prod", **pools(BROKEN, old=0))
+    world.until(lambda: not world.images("prod"), 15)
+    world.command("prod", "undo")
+    world.run(2)
+    world.edit("prod", **pools(BROKEN, old=1))
+    world.run(6)
+    assert world.images("dev") == [OLD]
+    assert BROKEN not in world.images("prod")
+
+
+def test_skipped_version_of_an_empty_pool_gives_no_turn() -> None:
+    """A pool that waits for dev still does after a followed version is skipped while it has no VM."""
+    world = _both_untried("latest", image=FOLLOW)
+    world.command("dev", "pause")
+    world.region.publish_image(LATER)
+    world.skip(1)
+    world.run(3)
+    world.edit("prod", **pools("latest", old=0))
+    world.until(lambda: not world.images("prod"), 15)
+    world.edit("prod", update=quick(0, image=FOLLOW | {"skip": [LATER]}))
+    world.run(3)
+    world.edit("prod", **pools("latest", old=1))
+    world.run(6)
+    assert world.images("dev") == [OLD]
+    assert not world.images("prod")
+
+
+def test_waiting_restart_gives_no_turn() -> None:
+    """A pool that waits for dev gets no untried template when its last VM is lost during a restart that waits."""
+    world = _both_untried(BROKEN)
+    world.command("prod", "restart")
+    world.run(2)
+    world.region.delete_one(world.fleets["prod"].ref, "prod-000001")
+    world.run(8)
+    assert BROKEN not in world.images("prod")
