@@ -93,6 +93,8 @@ CONFIRMATIONS = (
     Confirmation(
         protected_members.needs_protection, protected_members.read_protection, repeats=True
     ),
+    # A rollout whose remaining VMs are all protected is held or done, also if it takes none now.
+    Confirmation(protected_members.needs_awaited, protected_members.read_awaited),
     # A slot loses its VM before it gets the next one, which a missing or stray disk would prevent.
     Confirmation(stateful.needs_slots_to_vacate, stateful.read_slots_to_vacate, repeats=True),
 )

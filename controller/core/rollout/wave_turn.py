@@ -192,7 +192,7 @@ def was_admitted(context: PlanningContext, before: Progress, good: str) -> bool:
     """Whether ``good``, to which the rollout after ``before`` returns, had its turn while no VM had it. A new pool needs none."""
     if before.is_untried and good == before.target:
         record = stored_record(context)
-        return before.edit <= (record.admitted if record else 0)
+        return before.edit <= (record.admitted if record else _begun_before(context))
     return before.is_good_admitted and good == before.good
 
 

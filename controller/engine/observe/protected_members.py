@@ -7,6 +7,7 @@ Without the permission to read it, deletions continue as if there were none.
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, cast
@@ -19,6 +20,7 @@ from controller.core.protection.disruption_blockers import LASTING
 from controller.core.scaling.batches import MAX_DELETE_BATCH, delete_batch
 from controller.engine.observe.retries import read_with_retries
 from controller.spec.values import Action
+from providers.errors import ProviderError
 from providers.protection import ProtectionReader
 
 if TYPE_CHECKING:
@@ -69,22 +71,46 @@ def _candidates(observation: FleetObservation, planned: Plan) -> frozenset[str]:
         if one.reason is Reason.WARM_POOL and one.action is Action.DEALLOCATE
     )
     deleted = (*planned.victims[:MAX_DELETE_BATCH], *delete_batch(observation.fleet, planned))
-    freeing = _freeing_money(observation.observed, planned)
-    return frozenset((*deleted, *begun, *parked, *freeing, *_awaited(planned)))
+    return frozenset((*deleted, *begun, *parked, *_freeing_money(observation.observed, planned)))
 
 
-def _awaited(planned: Plan) -> list[str]:
-    """Return one VM of each rollout that takes none now and has some to replace. If all of them are protected, it is held or done."""
+def needs_awaited(context: PassContext, observation: FleetObservation, planned: Plan) -> bool:
+    """Whether a rollout waits for VMs that may all be protected, and the provider can read that."""
+    return bool(_awaited(observation, planned)) and isinstance(context.provider, ProtectionReader)
+
+
+async def read_awaited(
+    context: PassContext, observation: FleetObservation, planned: Plan
+) -> FleetObservation:
+    """Read the VMs of each such rollout until one is not protected. The plan takes none of them, so a failed read does not stop it."""
+    reader = cast("ProtectionReader", context.provider)
+    read, protected = set(observation.protection_read), set[str]()
+    with suppress(ProviderError):
+        for names in _awaited(observation, planned):
+            # The batches double, because mostly the first VM is not protected.
+            start = 0
+            while batch := names[start : 2 * start + 1]:
+                found = await reader.protected_instances(observation.fleet.ref, batch) or ()
+                read.update(batch)
+                protected.update(found)
+                if len(found) < len(batch):
+                    break
+                start += len(batch)
+    observed = _marked(observation.observed, protected) if protected else observation.observed
+    return replace(observation, observed=observed, protection_read=frozenset(read))
+
+
+def _awaited(observation: FleetObservation, planned: Plan) -> list[list[str]]:
+    """Return the VMs to replace of each rollout that takes none now. If all of them are protected, it is held or done."""
     drifted = [work for work in planned.disruptions if work.reason is Reason.DRIFTED]
     running = {rollout.pool for rollout in planned.rollouts if rollout.is_running}
     waiting = running - {work.pool for work in drifted if work.stage is not Stage.PENDING}
-    replaceable = {
-        work.pool: work.instance
-        for work in drifted
-        if work.pool in waiting and work.action is Action.REPLACE
-        if not (work.waits and work.waits.reason in LASTING)
-    }
-    return list(replaceable.values())
+    by_pool: dict[str, list[str]] = {}
+    for work in drifted:
+        is_kept = work.waits and work.waits.reason in LASTING
+        if work.pool in waiting and work.action is Action.REPLACE and not is_kept:
+            by_pool.setdefault(work.pool, []).append(work.instance)
+    return [names for names in by_pool.values() if observation.protection_read.isdisjoint(names)]
 
 
 def _freeing_money(observed: Observed, planned: Plan) -> list[str]:

@@ -150,7 +150,7 @@ def test_kept_minority_ends_outside_the_window(keep: Callable[..., None]) -> Non
 
 
 @LIKE_A_HOLD
-def test_rollback_with_only_a_kept_vm_left_is_over(keep: Callable[..., None]) -> None:
+def test_kept_vm_ends_a_rollback(keep: Callable[..., None]) -> None:
     """A VM that fails later is not blamed on a rollback that has only a kept VM left."""
     web = RunningFleet(update=quick(30))
     web.edit(NEW)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
@@ -251,7 +252,7 @@ def _both_untried(version: str, **update: object) -> ManyFleets:
     return world
 
 
-def test_undone_restart_of_an_empty_pool_gives_no_turn() -> None:
+def test_undone_restart_gives_no_turn() -> None:
     """A pool that waits for dev still does after a restart is undone while it has no VM."""
     world = _both_untried(BROKEN)
     world.command("prod", "restart")
@@ -265,7 +266,7 @@ def test_undone_restart_of_an_empty_pool_gives_no_turn() -> None:
     assert BROKEN not in world.images("prod")
 
 
-def test_skipped_version_of_an_empty_pool_gives_no_turn() -> None:
+def test_skipped_version_gives_no_turn() -> None:
     """A pool that waits for dev still does after a followed version is skipped while it has no VM."""
     world = _both_untried("latest", image=FOLLOW)
     world.command("dev", "pause")
@@ -290,3 +291,23 @@ def test_waiting_restart_gives_no_turn() -> None:
     world.region.delete_one(world.fleets["prod"].ref, "prod-000001")
     world.run(8)
     assert BROKEN not in world.images("prod")
+
+
+@pytest.mark.parametrize("has_waves", [True, False])
+def test_template_from_before_the_waves_stays_usable(*, has_waves: bool) -> None:
+    """A pool that could get its untried template before an edit still does while that edit waits."""
+    world = ManyFleets(DEV_FIRST, ENVS, update=None, **pools(old=1))
+    world.region.add(BadTemplate(image=BROKEN))
+    if not has_waves:
+        world.services = [replace(one, waves=None) for one in world.services]
+    world.edit("prod", update=quick(0), **pools(NEW, old=1))
+    world.run(5)
+    world.edit("dev", update=quick(0))
+    world.new_processes()
+    world.run(5)
+    assert not world.waits("prod")
+    world.edit(*ENVS, **pools(BROKEN, old=1))
+    world.run(3)
+    world.region.delete_one(world.fleets["prod"].ref, "prod-000001")
+    world.run(8)
+    assert world.images("prod") == [NEW], world.reports["prod"].plan.notes
