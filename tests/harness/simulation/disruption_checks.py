@@ -138,7 +138,7 @@ class DisruptionChecker(InvariantChecker):
         self.began_to_work: dict[str, float] = {}
         self.images_that_worked: set[tuple[str, str]] = set()
         self.images_not_tried: set[tuple[str, str]] = set()
-        self.first_on_record: dict[tuple[str, str], float] = {}
+        self.first_on_record: dict[tuple[str, str], tuple[float, Progress]] = {}
         self.deletions_requested: set[str] = set()
         self.old_vms_taken: set[str] = set()
         self._lost_under_reused_name: set[str] = set()
@@ -391,8 +391,8 @@ class DisruptionChecker(InvariantChecker):
                 # The process knows the time, so only the state is old.
                 this.moments.append(replace(began, at=moment.at))
         this.moments.append(moment)
-        for key in moment.progress:
-            self.first_on_record.setdefault((ref.name, key), moment.at)
+        for key, entry in moment.progress.items():
+            self.first_on_record.setdefault((ref.name, key), (moment.at, entry))
         self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
         if tags.COST in moment.set_tags:
             self._note_ended_places(ref, moment)

@@ -12,6 +12,7 @@ from controller.core.model.serials import LATE_REQUEST
 from controller.core.protection import approval_tokens
 from controller.core.protection.locks import deletion_lock
 from controller.core.rollout.progress import key_of_pool
+from controller.core.rollout.versions import has_digest, version_of
 from controller.spec.values import Action, Direction
 from providers.base import InstanceRequest, PowerOperation
 from providers.companions import StopProtection
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from controller.spec.values import Fleet, Identity, Pool
+    from providers.base import ScaleSetRef
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
     from tests.harness.simulation.invariants.disruptions import Disruption
@@ -274,6 +276,30 @@ def is_move_between_pools(
     return None in free or (has_surplus and len(fleet.pools) > 1)
 
 
+def _is_edit(
+    truth: DisruptionChecker, ref: ScaleSetRef, name: str, image: str, began: Moment
+) -> bool:
+    """Whether a pool had another image before. The first template that a scale set records for a pool is no edit.
+
+    Only VMs show that a pool was renamed, and with another image only those that have one of its sizes.
+    """
+    pools = [pool for spec in truth.world.specs_of(ref) for pool in spec.pools]
+    sizes = {size.name for pool in pools if pool.name == name for size in pool.sizes}
+    fitting = (
+        vm for vm in began.vms.values() if vm.size in sizes or vm.tags.get(tags.POOL) == name
+    )
+    if first_name(name) in {first_name(vm.tags.get(tags.POOL, "")) for vm in fitting}:
+        own = [pool for pool in pools if pool.name in {name, first_name(name)}]
+        return any(version_in(pool).image != image for pool in own)
+    since, first = truth.first_on_record.get((ref.name, key_of_pool(name)), (0.0, None))
+    if first is None or since > began.at:
+        return False
+    own = [pool for pool in pools if pool.name == name]
+    unedited = (pool for pool in own if has_digest(version_of(pool), first.target))
+    is_first = not first.edit and any(version_in(pool).image == image for pool in unedited)
+    return not is_first and any(version_in(pool).image != image for pool in own)
+
+
 def waves_keep_their_order(
     truth: DisruptionChecker, change: Change, fleet: Fleet, moments: Sequence[Moment]
 ) -> Iterator[str]:
@@ -292,14 +318,7 @@ def waves_keep_their_order(
     earlier = with_latest_image(earlier, lambda _: world.events.latest_image)
     is_waiting = any(image_in(pool.template.document) == image for pool in earlier.pools)
     in_use = {image_on(vm) for vm in moments[0].vms.values()}
-    # The first template that a scale set records for a pool is no edit, and waits for nothing. Only VMs show that a pool was renamed.
-    name = request.tags.get(tags.POOL, "")
-    with_vms = {first_name(vm.tags.get(tags.POOL, "")) for vm in moments[0].vms.values()}
-    since = truth.first_on_record.get((change.ref.name, key_of_pool(name)))
-    on_record = {name} if since is not None and since <= moments[0].at else set()
-    names = {name, first_name(name)} if first_name(name) in with_vms else on_record
-    pools = (pool for spec in world.specs_of(change.ref) for pool in spec.pools)
-    is_edit = any(version_in(pool).image != image[1] for pool in pools if pool.name in names)
+    is_edit = _is_edit(truth, change.ref, request.tags.get(tags.POOL, ""), image[1], moments[0])
     is_new = is_edit and in_use and image not in in_use
     if is_waiting and is_new and image not in truth.images_that_worked | truth.images_not_tried:
         yield f"{request.name} gets image {':'.join(image)}, which has not worked in the first wave"
