@@ -90,7 +90,8 @@ async def read_awaited(
             # The batches double, because mostly the first VM is not protected.
             start = 0
             while batch := names[start : 2 * start + 1]:
-                found = await reader.protected_instances(observation.fleet.ref, batch) or ()
+                request = partial(reader.protected_instances, observation.fleet.ref, batch)
+                found = await read_with_retries(request, context.clock) or ()
                 read.update(batch)
                 protected.update(found)
                 if len(found) < len(batch):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -23,18 +24,20 @@ CLOSED = {"deny": [{"from": "2020-01-01", "until": "2040-01-01"}]}
 
 
 class _Reads(Middleware):
-    """Records the reads of the protection, and fails them with ``error``."""
+    """Records the reads of the protection, and fails the first ``times`` of them with ``error``."""
 
-    def __init__(self, web: RunningFleet, error: ProviderError | None = None) -> None:
+    def __init__(
+        self, web: RunningFleet, error: ProviderError | None = None, times: float = inf
+    ) -> None:
         super().__init__(web.provider)
-        self.error, self.calls = error, list[int]()
+        self.error, self.times, self.calls = error, times, list[int]()
         web.provider = self
 
     async def protected_instances(
         self, ref: ScaleSetRef, names: Sequence[str]
     ) -> frozenset[str] | None:
         self.calls.append(len(names))
-        if self.error:
+        if self.error and len(self.calls) <= self.times:
             raise self.error
         return await super().protected_instances(ref, names)
 
@@ -79,3 +82,15 @@ def test_protected_pool_is_read_in_batches() -> None:
 
     assert web.images == {OLD: 60}
     assert reads.calls == [1, 2, 4, 8, 16, 29]
+
+
+def test_failed_read_is_repeated() -> None:
+    """One failed read does not hide from a pass that all old VMs are protected."""
+    web = _waiting("window")
+    for found in web.vms.values():
+        web.region.world.store(replace(found, protected=True))
+    _Reads(web, Transient("InternalServerError", "failed"), times=1)
+
+    web.one_pass()
+
+    assert web.rollout.held
