@@ -45,6 +45,7 @@ async def read_protection(
     """Add to the observation which of these VMs are protected. Raises ``ProviderError``."""
     fleet, observed = observation.fleet, observation.observed
     unread = _candidates(observation, planned) - observation.protection_read
+    unread |= _likely_next(observation, unread)
     reader = cast("ProtectionReader", context.provider)
     read = partial(reader.protected_instances, fleet.ref, sorted(unread))
     protected = await read_with_retries(read, context.clock)
@@ -72,6 +73,25 @@ def _candidates(observation: FleetObservation, planned: Plan) -> frozenset[str]:
     )
     deleted = (*planned.victims[:MAX_DELETE_BATCH], *delete_batch(observation.fleet, planned))
     return frozenset((*deleted, *begun, *parked, *_freeing_money(observation.observed, planned)))
+
+
+def _likely_next(observation: FleetObservation, candidates: frozenset[str]) -> frozenset[str]:
+    """Return one more VM of a candidate's pool for each that was found protected, so that a protected pool needs few plans.
+
+    Plans mostly take VMs in the order of their age, so these are the ones with the nearest serial numbers.
+    """
+    owned, known = observation.observed.owned, observation.protection_read | candidates
+    protected = Counter(vm.pool for vm in owned if vm.instance.protected)
+    positions = {vm.pool: index for index, vm in enumerate(owned) if vm.name in candidates}
+    likely: list[str] = []
+    for pool, position in positions.items():
+        by_distance = sorted(
+            (abs(index - position), vm.name)
+            for index, vm in enumerate(owned)
+            if vm.pool == pool and vm.name not in known
+        )
+        likely += [name for _, name in by_distance[: protected[pool]]]
+    return frozenset(likely)
 
 
 def needs_awaited(context: PassContext, observation: FleetObservation, planned: Plan) -> bool:

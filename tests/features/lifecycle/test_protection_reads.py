@@ -1,8 +1,7 @@
-"""The read of the instance protection of VMs that a rollout only waits for."""
+"""The reads of instance protection: how many a pass makes, and what happens if they fail."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import timedelta
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -11,6 +10,7 @@ import pytest
 
 from providers.errors import ProviderError, Rejected, Throttled, Transient
 from providers.middleware import Middleware
+from tests.features.lifecycle.test_instance_protection import protect
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, vm
 
 if TYPE_CHECKING:
@@ -74,8 +74,7 @@ def test_failed_read_stops_no_creation(wait: str, kind: str) -> None:
 def test_protected_pool_is_read_in_batches() -> None:
     """A pass reads the protection of a whole pool whose rollout waits for its window in a few batches."""
     web = _waiting("window", replicas=60)
-    for found in web.vms.values():
-        web.region.world.store(replace(found, protected=True))
+    protect(web, *web.vms)
     reads = _Reads(web)
 
     web.one_pass()
@@ -87,10 +86,43 @@ def test_protected_pool_is_read_in_batches() -> None:
 def test_failed_read_is_repeated() -> None:
     """One failed read does not hide from a pass that all old VMs are protected."""
     web = _waiting("window")
-    for found in web.vms.values():
-        web.region.world.store(replace(found, protected=True))
+    protect(web, *web.vms)
     _Reads(web, Transient("InternalServerError", "failed"), times=1)
 
     web.one_pass()
 
     assert web.rollout.held
+
+
+@pytest.mark.parametrize("work", ["scale-in", "rollout", "request"])
+def test_protected_pool_needs_few_plans(work: str) -> None:
+    """A pass that finds one VM after the other protected reads twice as many each time, and takes none."""
+    web = RunningFleet(replicas=60, update=quick(0))
+    protect(web, *web.vms)
+    if work == "request":
+        web.ask(*web.vms)
+    else:
+        web.edit(**{"replicas": 59} if work == "scale-in" else {"image": NEW})
+    reads = _Reads(web)
+
+    web.one_pass()
+
+    assert len(reads.calls) <= 6
+    assert sum(reads.calls) == 60
+    assert web.requests == []
+
+
+def test_few_protected_vms_cost_few_reads() -> None:
+    """A scale-in reads at most two VMs for each protected one that it passes over, and takes the same VM as beside holds."""
+    kept = [vm(serial) for serial in range(52, 61)]
+    web, held = RunningFleet(replicas=60), RunningFleet(replicas=60)
+    protect(web, *kept)
+    held.hold(*kept)
+    reads = _Reads(web)
+
+    for fleet in (web, held):
+        fleet.edit(replicas=59)
+        fleet.until(lambda fleet=fleet: fleet.sent("delete"))
+
+    assert web.names("delete") == held.names("delete")
+    assert sum(reads.calls) <= 2 * len(kept) + 1
