@@ -27,7 +27,7 @@ from controller.core.gate.ledger import ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
 from controller.core.gate.quorum import voting_group
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import Blocked, Reason
+from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.placement import proven_surge
 from controller.core.placement.vacated import read_vacated
@@ -74,7 +74,7 @@ def select(context: PlanningContext) -> Selection:
         has_begun = one.has_begun(records.get(name))
         if one.effect is Effect.RESTS and name in records:
             found.resting.append(Work(one, records[name]))
-        elif one.obstacle and (one.effect >= Effect.FORBIDS or not has_begun):
+        elif one.obstacle and (not has_begun or _is_withdrawn(one)):
             found.pending.append((one, one.obstacle))
         else:
             in_line.append(one.member)
@@ -99,6 +99,12 @@ def select(context: PlanningContext) -> Selection:
         else:
             found.new.append(one)
     return found
+
+
+def _is_withdrawn(one: Candidate) -> bool:
+    """Whether work that has begun leaves its substitute to a scale-in. Suspended work needs it again at a known time."""
+    is_suspended = one.obstacle is not None and one.obstacle.reason is Prevented.SUSPENDED
+    return one.effect >= Effect.FORBIDS and not is_suspended
 
 
 def drains_before_requests(context: PlanningContext) -> Iterator[Work]:

@@ -228,7 +228,8 @@ class _Advancer:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""
         is_start = work.record.action is Action.START
         is_out = is_under_way(self._context, work.member, work.record)
-        if work.candidate.effect is Effect.HALTS and (is_start or not is_out):
+        stopped_by = Effect.FORBIDS if is_out and not is_start else Effect.HALTS
+        if work.candidate.effect >= stopped_by:
             return work.candidate.obstacle
         return None if is_start else self.gate.admit(self._proposal(work))
 

@@ -324,8 +324,6 @@ def test_suspended_creations_cost_no_vm() -> None:
     web = RunningFleet(update=quick())
     web.edit(NEW)
     web.until(lambda: web.sent("create"))
-    # A faster pass would delete the successor while it is being created: see the known faults in reliability.md.
-    web.pass_seconds = 60
     web.edit(
         suspend=[{"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}]
     )
