@@ -276,7 +276,8 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
     is_left_alone = not is_asked and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
-    if one.action is Action.REPLACE or one.reason in PLANNED_RESTARTS:
+    # A VM that Azure is about to evict is drained whether or not a successor can be created.
+    if (one.action is Action.REPLACE and not one.is_imminent) or one.reason in PLANNED_RESTARTS:
         suspended = (
             suspension.block(context.fleet, process, context.now)
             for process in (Process.CREATE, Process.DELETE)

@@ -161,6 +161,20 @@ def test_false_notices_without_capacity(surge: int, drained: int) -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
+@pytest.mark.parametrize("unavailable", [0, 1])
+def test_suspended_creations_stop_no_drain(unavailable: int) -> None:
+    """A VM that is about to be evicted is drained but not deleted while creations are suspended, and serves again if it is spared."""
+    web = SpotFleet(update={"maxUnavailable": unavailable})
+    suspension = {"process": "create", "owner": "ops", "reason": "audit", "until": "2099-01-01"}
+    web.edit(suspend=[suspension])
+    web.missing, web.reporting = 1, {vm(1): PREEMPT}
+    web.run(10)
+    assert web.serving == {vm(2), vm(3)}
+    web.reporting = {}
+    web.run(10)
+    assert [request.kind for request in web.requests] == ["drain", "restore"]
+
+
 @pytest.mark.parametrize("case", ["held", "voter", "regular", "no early ones"])
 def test_no_effect(case: str) -> None:
     """Held VMs, voters and Regular VMs stay as they are, and so do all with early notices and a share of 0."""
