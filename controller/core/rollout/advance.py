@@ -227,7 +227,7 @@ def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has its turn and no place for one."""
-    if progress.was_good_untried and not members.lacks_proof(context, pool, progress):
+    if progress.was_good_untried and not members.is_good_still_untried(context, pool, progress):
         progress = replace(progress, was_good_untried=False)
     if _is_back_untried(context, pool, progress):
         progress = as_untried(context, pool, progress)
@@ -245,7 +245,9 @@ def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -
         return False
     is_over = not members.outdated(context, pool, progress)
     return (
-        is_over and progress.was_good_untried and members.is_good_untried(context, pool, progress)
+        is_over
+        and progress.was_good_untried
+        and members.is_good_a_stand_in(context, pool, progress)
     )
 
 

@@ -148,20 +148,20 @@ def _restarted(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
     following = context.open_serials.serials.next
     is_retry = progress.state is State.ROLLED_BACK and good != progress.target
     is_followed = progress.is_followed and progress.has_failed
-    is_good_untried = edits.stays_untried(context, pool, progress, good)
+    was_good_untried = edits.returns_to_untried(context, pool, progress, good)
     return Progress(
         key=progress.key,
         target=progress.target,
         state=State.ROLLING,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, progress, good),
-        was_good_untried=is_good_untried,
+        was_good_untried=was_good_untried,
         first=following,
         oldest=0 if is_retry else following,
         image=progress.image if is_followed else "",
         is_followed=is_followed,
         good_image=good_image,
-        is_new=good != progress.target or is_good_untried,
+        is_new=good != progress.target or was_good_untried,
         before=edits.older_below(context, pool, progress),
         edit=edits.next_edit(advance.advance(context)),
         baseline=progress.baseline,

@@ -135,10 +135,10 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         pool.template, previous.template.fingerprint
     )
     continues = same_template and before.state is State.ROLLING and not before.is_followed
-    is_good_untried = stays_untried(context, pool, before, good)
+    was_good_untried = returns_to_untried(context, pool, before, good)
     is_proven = (
         created_from(pool.template, proven.template.fingerprint)
-        if proven and not is_good_untried
+        if proven and not was_good_untried
         else any(
             members.is_updated(pool, member) and not _is_on_trial(member, before, good)
             for member in present
@@ -158,7 +158,7 @@ def _started(context: PlanningContext, pool: Pool, before: Progress, edit: int) 
         is_pause_assumed=before.is_pause_assumed,
         good=good,
         is_good_admitted=wave_turn.was_admitted(context, before, good),
-        was_good_untried=is_good_untried,
+        was_good_untried=was_good_untried,
         first=before.first if continues else following,
         oldest=before.oldest if is_restarting else 0,
         image=before.image
@@ -187,13 +187,13 @@ def _is_on_trial(member: Member, before: Progress, good: str) -> bool:
     return is_unproven and 0 < before.before <= (serial_of(member.name) or 0)
 
 
-def stays_untried(context: PlanningContext, pool: Pool, before: Progress, good: str) -> bool:
+def returns_to_untried(context: PlanningContext, pool: Pool, before: Progress, good: str) -> bool:
     """Whether no VM has served with ``good``, to which the rollout after ``before`` returns."""
     if before.is_untried and good == before.target:
         version = versions.find_version(context.observed.versions, good)
         return not (version and members.has_served(context, pool, version))
     is_same = before.state is not State.DONE and good == before.good
-    return is_same and members.lacks_proof(context, pool, before)
+    return is_same and members.is_good_still_untried(context, pool, before)
 
 
 def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int:
@@ -201,7 +201,7 @@ def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int
     own = (member for member in members.active(context, pool) if not member.adopted)
     # The rollout of an edit is for all VMs, also for those that it had to skip.
     was_for_all = progress.state is State.DONE and progress.good != progress.target
-    is_untried = progress.is_untried or members.is_good_untried(context, pool, progress)
+    is_untried = progress.is_untried or members.is_good_a_stand_in(context, pool, progress)
     if was_for_all or not (is_untried or any(member.template is None for member in own)):
         return 0
     return context.open_serials.serials.next if progress.state is State.IDLE else progress.before

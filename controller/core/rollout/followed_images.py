@@ -261,7 +261,7 @@ def _started(
         pause=None if progress.has_failed else progress.pause,
         good=progress.target,
         is_good_admitted=wave_turn.was_admitted(context, progress, progress.target),
-        was_good_untried=edits.stays_untried(context, pool, progress, progress.target),
+        was_good_untried=edits.returns_to_untried(context, pool, progress, progress.target),
         first=following,
         oldest=following,
         image=version,

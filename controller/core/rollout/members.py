@@ -290,7 +290,7 @@ def has_served(
     return any(is_updated(version, vm) and is_healthy(context, vm) for vm in with_image)
 
 
-def lacks_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+def is_good_still_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the template to return to is recorded as untried, and no VM serves with it now."""
     if not progress.was_good_untried:
         return False
@@ -298,7 +298,7 @@ def lacks_proof(context: PlanningContext, pool: Pool, progress: Progress) -> boo
     return not (good and has_served(context, pool, good, progress.good_image))
 
 
-def is_good_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+def is_good_a_stand_in(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the template and sizes to return to only stand in for proven ones: older VMs remain, and none serves with them."""
     good = good_version(context, progress) if progress.before else None
     if good is None:

@@ -120,7 +120,7 @@ def _awaits_first_proof(context: PlanningContext, pool: Pool, progress: Progress
     """Whether a pool without a proven template waits for a wave. Only that wait, which proves one, is worth a missing VM."""
     if progress.waits is None or progress.waits.reason is not Prevented.WAVE:
         return False
-    return not progress.good or wave_turn.is_good_unproven(context, pool, progress)
+    return not progress.good or wave_turn.good_needs_turn(context, pool, progress)
 
 
 def _is_unread(context: PlanningContext, progress: Progress) -> bool:

@@ -181,11 +181,11 @@ def _stop(context: PlanningContext, waiting: Mapping[str, Progress]) -> Blocked 
     return None if opens == now else Blocked(Prevented.WINDOW, "the window is closed", until=opens)
 
 
-def is_good_unproven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+def good_needs_turn(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether the template and sizes to return to have neither served here nor passed the waves with an earlier edit."""
     if progress.is_good_admitted:
         return False
-    return progress.was_good_untried or members.is_good_untried(context, pool, progress)
+    return progress.was_good_untried or members.is_good_a_stand_in(context, pool, progress)
 
 
 def was_admitted(context: PlanningContext, before: Progress, good: str) -> bool:
@@ -202,14 +202,14 @@ def as_untried(context: PlanningContext, pool: Pool, progress: Progress) -> Prog
     If new VMs could get that template while the withdrawn rollout waited, it needs no turn now.
     """
     idle, record = progress.as_idle(is_new=True), stored_record(context)
-    if record is None or is_good_unproven(context, pool, progress):
+    if record is None or good_needs_turn(context, pool, progress):
         return idle
     return replace(idle, edit=min(idle.edit, record.admitted))
 
 
 def _has_proven(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     is_known = members.good_version(context, progress) is not None
-    return is_known and not is_good_unproven(context, pool, progress)
+    return is_known and not good_needs_turn(context, pool, progress)
 
 
 def can_try(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
