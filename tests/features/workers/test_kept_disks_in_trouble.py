@@ -17,7 +17,15 @@ from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
 )
-from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
+from tests.features.workers.test_kept_disks import (
+    ALL,
+    KEEP,
+    NIGHT_ENDS,
+    WithKeptVms,
+    at_night,
+    morning,
+    rules,
+)
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 
@@ -133,6 +141,21 @@ def test_room_for_records() -> None:
     fleet_of(tags={f"t{number}": "x" for number in range(23)}, **spec)
     with pytest.raises(AssertionError, match="24 tags exceed the limit of 23"):
         fleet_of(tags={f"t{number}": "x" for number in range(24)}, **spec)
+
+
+@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 3}], ids=["plain", "drained"])
+@pytest.mark.parametrize(("unavailable", "minutes"), [(0, 0), (1, 3)])
+def test_rollout_deletes_no_surplus_vm(drain: Any, unavailable: int, minutes: int) -> None:
+    """If a pool shrinks during a rollout, its surplus VMs are deallocated, and each deleted VM has a successor."""
+    count = {"minReplicas": 4, "maxReplicas": 4}
+    update = quick(0, maxUnavailable=unavailable)
+    web = WithKeptVms(autoscale=count, scaleIn=KEEP, update=update, drain=drain)
+    web.edit(NEW)
+    web.run(minutes)
+    day = {"name": "day", "from": "00:00", "until": "24:00", "running": 2}
+    web.edit(autoscale=count | {"schedules": [day]})
+    web.converge()
+    assert (len(web.serving), len(web.deallocated)) == (2, 2), web.transcript()
 
 
 def test_night_begins_during_a_replacement() -> None:
