@@ -74,17 +74,14 @@ class Gate:
 
 @dataclass(frozen=True, slots=True)
 class ScaleInTrial:
-    """Asks the rules on behalf of the search for victims, which tries many choices and admits none.
-
-    The search passes over protected VMs itself, and also asks which VM it will take when a protection has ended.
-    """
+    """Asks the rules on behalf of the search for victims, which tries many choices and admits none."""
 
     ledger: Ledger
     early: int = 0
 
     def blocker(self, member: Member) -> DeletionBlocker | None:
         """Why a VM must not be deleted in addition to the others; None if it may be."""
-        refusal = rules.refusal_if_unprotected(self.ledger, self._proposal(member))
+        refusal = rules.refusal(self.ledger, self._proposal(member))
         return DeletionBlocker(refusal.reason, refusal.detail, refusal.until) if refusal else None
 
     def without(self, member: Member) -> ScaleInTrial:

@@ -53,12 +53,6 @@ def refusal(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     return None
 
 
-def refusal_if_unprotected(ledger: Ledger, proposal: Proposal) -> Blocked | None:
-    """Return the first objection that would be left if no lock, hold or open serial number kept the VM."""
-    others = (rule for rule in rules_for(proposal.kind) if rule.objection is not _protected)
-    return next(filter(None, (rule.objection(ledger, proposal) for rule in others)), None)
-
-
 @cache
 def rules_for(kind: Kind) -> tuple[Rule, ...]:
     """Return the rows of ``RULES`` that judge a kind of proposal."""

@@ -88,18 +88,7 @@ def choose(
         for one in selection.members
         if not blockers.may_delete(one.name)
     }
-    return _choose(selection, units, kept, guards, _not_awaited(selection, units, kept, guards))
-
-
-def _choose(
-    selection: VictimSelection,
-    units: int,
-    kept: Mapping[str, DeletionBlocker],
-    guards: Sequence[DeletionGuard],
-    most: int,
-) -> ChosenVictims:
-    """Choose the ``most`` victims that may go now, of the ``units`` that go in the end."""
-    kept = dict(kept)
+    most = _not_awaited(selection, units, kept)
     candidates = [one for one in selection.members if one.name not in kept]
     # The usual case while new VMs are awaited: none may be deleted.
     if all(_first_blocker(guards, one) for one in candidates):
@@ -179,10 +168,7 @@ def _is_delayed(selection: VictimSelection, member: Member, blocker: DeletionBlo
 
 
 def _not_awaited(
-    selection: VictimSelection,
-    units: int,
-    kept: Mapping[str, DeletionBlocker],
-    guards: Sequence[DeletionGuard],
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
 ) -> int:
     """Return how many of ``units`` victims need not wait for their creation to end.
 
@@ -191,9 +177,9 @@ def _not_awaited(
     lasting = {name: one for name, one in kept.items() if one.reason is not Prevented.OPEN_SERIAL}
     if len(lasting) == len(kept):
         return units
-    afterwards = _choose(selection, units, lasting, guards, units).members
-    free = sum(one.name not in kept for one in afterwards)
-    return free if free < len(afterwards) else units
+    members = [one for one in selection.members if one.name not in lasting]
+    rows, cells = _rows_and_cells(selection, members, _deletions_left(selection, units, lasting))
+    return sum(one.name not in kept for one in _first_in(rows, cells))
 
 
 def _check(

@@ -64,7 +64,7 @@ _BROKEN_VMS = frozenset(
 )
 """Mismatches that end if other work deletes or replaces their VMs. ``NeedsAttention`` names these VMs meanwhile."""
 
-_UNTIL_VMS_CHANGE = _BROKEN_VMS | (_LACK_OF_ROOM - REFUSED)
+_UNTIL_VMS_CHANGE = _BROKEN_VMS | {DRAINED} | (_LACK_OF_ROOM - REFUSED)
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""

@@ -236,17 +236,6 @@ def test_scale_in_waits_for_new_victim() -> None:
     assert plan(a_fleet(3), seen, Memory(), NOW).victims == ("web-000004",)
 
 
-def test_scale_in_awaits_no_needed_vm() -> None:
-    """A scale-in takes a drained VM at once, if the floor would keep the new VM of a fuller zone anyway."""
-    vms = [a_member(serial, zone, protected=serial == 2) for serial, zone in enumerate("2131", 1)]
-    scale_set = a_scale_set(5, 4)
-    scale_set = replace(scale_set, tags={**scale_set.tags, tags.LEAVING: "1a/x@htb00"})
-    seen = replace(observed(vms, scale_set=scale_set), serials=Serials(4, 5))
-    for retried_at in (None, NOW):
-        made = plan(a_fleet(3), replace(seen, retried_at=retried_at), Memory(), NOW)
-        assert made.victims == ("web-000001",)
-
-
 def test_late_retry_is_reported_as_blocker() -> None:
     """The reason why a VM with a repeated request is not deleted is reported, with its end time."""
     seen = observed_with(1, 2, 3, floor=3, following=4, retried_at=NOW - timedelta(minutes=1))

@@ -59,6 +59,18 @@ def test_failed_creations_await_a_late_request() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
 
 
+def test_drained_vm_awaits_a_late_request() -> None:
+    """A drained VM needs no person while the scale-in that will take it waits until no late request can arrive."""
+    web = RunningFleet(scaleIn={"age": "Newest"}, drain={"timeoutMinutes": 1})
+    web.scenario(failures=(CallFault(Call.CREATE, CallFailure.OUTCOME_UNKNOWN),))
+    web.edit(replicas=4)
+    web.until(lambda: len(web.serving) == 4)
+    web.missing = 1
+    web.ask(vm(2), action=Action.DRAIN)
+    web.edit(replicas=3)
+    assert stall_before(web, lambda: web.last.converged) is None, web.transcript()
+
+
 def suspend_deletions(web: RunningFleet, minutes: int) -> None:
     until = web.region.clock.at(web.region.clock.elapsed + 60 * minutes).isoformat()
     web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
