@@ -69,6 +69,12 @@ class Candidate:
             return self
         return replace(self, obstacle=obstacle, effect=effect, needs_person=needs_person)
 
+    @property
+    def is_forbidden_request(self) -> bool:
+        """Whether a person has asked for work that a protection of this VM forbids. The plan lists that as blocked."""
+        is_on_vm = self.obstacle is not None and bool(self.obstacle.instance)
+        return self.reason is Reason.ASKED and self.effect is Effect.FORBIDS and is_on_vm
+
     def proposal(self, kind: Kind) -> Proposal:
         """Return what the gate is asked."""
         return Proposal(self.member, kind, self.reason, self.why, self.action)

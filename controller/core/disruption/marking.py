@@ -88,6 +88,7 @@ def select(context: PlanningContext) -> Selection:
             obstacle
             and work
             and has_substitutes(context, context.pools[member.name])
+            and not _is_named_victim(context, member)
             and remaining_budget.take_substitute(one)
         ):
             # It keeps its record, or a scale-in would delete it or its substitute now.
@@ -99,6 +100,12 @@ def select(context: PlanningContext) -> Selection:
         else:
             found.new.append(one)
     return found
+
+
+def _is_named_victim(context: PlanningContext, member: Member) -> bool:
+    """Whether a scale-in is to delete this VM by its name, so that it needs no successor."""
+    is_named = context.fleet.scale_in.names(member.name)
+    return is_named and is_shrinking(context, context.pools[member.name].name)
 
 
 def _is_withdrawn(one: Candidate) -> bool:

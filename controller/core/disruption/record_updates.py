@@ -167,7 +167,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
     """Note why a VM waits. Its drain is undone, and its record is kept only if that cannot be found again."""
     context, name = outcomes.context, one.member.name
     record = present_records(context).get(name)
-    if one.reason is Reason.ASKED and one.effect is Effect.FORBIDS and obstacle.instance:
+    if one.is_forbidden_request:
         outcomes.draft.blocked.append(obstacle)
     elif (
         obstacle.reason in LASTING

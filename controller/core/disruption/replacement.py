@@ -162,6 +162,8 @@ class _Advancer:
     def _keep(self, work: Work, record: DisruptionRecord, obstacle: Blocked) -> None:
         """Let a VM serve. One that is about to be evicted is drained nevertheless, unless no other would be left."""
         context, one = self._context, work.candidate
+        if one.is_forbidden_request:
+            self._outcomes.draft.blocked.append(obstacle)
         is_lost = one.is_imminent and one.effect is Effect.NONE
         is_drained = self._may_drain_ahead(work) or (
             is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)

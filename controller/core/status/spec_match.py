@@ -466,13 +466,14 @@ def will_change(plan: Plan) -> bool:
 
 
 def _stays_behind(work: Disruption, *, is_stuck: bool) -> bool:
-    """Whether work waits for other work that has stopped.
+    """Whether work is suspended, or waits for other work that has stopped.
 
     A paused rollout completes the replacements that have begun, but takes no step. One that is stuck does neither.
     """
-    if work.waits is None or work.waits.reason not in _BEHIND_OTHERS:
-        return False
-    return is_stuck or work.stage is Stage.PENDING or work.waits.reason is Prevented.ROLLOUT_STEP
+    awaited = work.waits.reason if work.waits else None
+    if awaited not in _BEHIND_OTHERS:
+        return awaited is Prevented.SUSPENDED
+    return is_stuck or work.stage is Stage.PENDING or awaited is Prevented.ROLLOUT_STEP
 
 
 def _waits_for_person(work: Disruption) -> bool:

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.features.lifecycle.test_protection_reads import CLOSED
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 
 pytestmark = pytest.mark.slow
@@ -38,3 +39,41 @@ def test_additional_vm_is_kept(process: str, after: str, work: str, needed: int)
     assert web.names("delete", "restart") == []
     web.converge()
     assert len(web.sent("create")) == needed
+
+
+@pytest.mark.parametrize("process", ["create", "delete"])
+@pytest.mark.parametrize("work", ["rollout", "request"])
+def test_report_is_that_of_unbegun_work(process: str, work: str) -> None:
+    """Suspended work has the same verdict and conditions whether or not it has its successor."""
+
+    def reported(*, has_begun: bool) -> object:
+        web = RunningFleet(update=quick(0))
+        if work == "request":
+            web.ask(vm(1))
+        else:
+            web.edit(NEW)
+        if has_begun:
+            web.until(lambda: web.sent("create"))
+        _suspend(web, process)
+        web.run(15)
+        return web.last.verdict, {found.type: found.status for found in web.last.status.conditions}
+
+    assert reported(has_begun=True) == reported(has_begun=False)
+
+
+@pytest.mark.parametrize("wait", ["suspension", "window"])
+def test_named_vm_goes_while_its_work_waits(wait: str) -> None:
+    """A scale-in takes the VM of ``scaleIn.remove`` at once, although its replacement has begun and has to wait."""
+    web = RunningFleet(update=quick(0))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    if wait == "window":
+        web.edit(update=quick(0, windows=CLOSED))
+    else:
+        _suspend(web, "create")
+    web.run(5)
+
+    web.edit(replicas=2, scaleIn={"remove": [vm(1)]})
+    web.run(10)
+
+    assert (vm(1) in web.vms, len(web.serving)) == (False, 2)
