@@ -26,7 +26,7 @@ from controller.core.disruption.budget import budget_of, restarts_with_substitut
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
 from controller.core.disruption.hung import hung_vms
 from controller.core.disruption.spot_notices import find_noticed
-from controller.core.disruption.work import helper_obstacle, successors
+from controller.core.disruption.work import helper_obstacle
 from controller.core.gate import successor
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.disruptions import OPTIONAL
@@ -36,7 +36,6 @@ from controller.core.protection.creation_stop import incomplete_template
 from controller.core.rollout import advance, outage, sources
 from controller.core.rollout.failures import progress_deadline
 from controller.core.scaling.kept_workers import is_switched_off
-from controller.core.scaling.substitutes import is_shrinking
 from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action, Process
 from providers.base import PowerState
@@ -206,7 +205,6 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         obstacle = replace(obstacle, optional=True) if is_surplus else obstacle
         ends = is_surplus or obstacle.until is not None
         one = one.hindered(obstacle, Effect.FORBIDS, needs_person=not ends)
-    one = one.hindered(_deallocation_first(context, one), Effect.FORBIDS)
     one = outdated.with_permitted_template(context, one)
     one = slots.unless_unusable(context, one)
     one = one.hindered(_lacking_helper(context, one), Effect.FORBIDS, needs_person=True)
@@ -230,16 +228,6 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         if has_run and one.member.instance.power_state is PowerState.UNKNOWN:
             one = one.hindered(_UNSEEN, Effect.HALTS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
-
-
-def _deallocation_first(context: PlanningContext, one: Candidate) -> Blocked | None:
-    """Return that a scale-in which keeps disks comes first. Its surplus would pass for a successor, and the VM would only be deleted."""
-    can_wait = one.reason in _CAN_WAIT and one.action is Action.REPLACE
-    if not (can_wait and context.fleet.scale_in.deallocates):
-        return None
-    name = one.member.name
-    waits = name not in successors(context) and is_shrinking(context, context.pools[name].name)
-    return Blocked(Prevented.BUDGET, "surplus VMs are deallocated first") if waits else None
 
 
 def _incomplete(context: PlanningContext, one: Candidate) -> Blocked | None:

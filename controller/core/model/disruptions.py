@@ -99,7 +99,7 @@ class PoolRollout:
         fleet: The label of the pool's fleet.
         pause: Such as ``paused by ana: errors``; empty unless a known person has paused it.
         expected_end: When it will probably end; None if that is unknown.
-        starts_by_itself: It waits for its turn or the end of a suspension, which comes without a person.
+        starts_by_itself: It waits for its turn, which comes without a person.
     """
 
     pool: str

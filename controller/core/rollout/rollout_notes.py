@@ -244,7 +244,6 @@ def _rollout(
         is_failure = progress.pause not in {None, Pause.ASKED}
         # In a pool that wants no VMs, the scale-in takes those that the rollout could not change.
         is_stuck = is_failure and pool.wanted.desired > 0
-        found = replace(found, starts_by_itself=stop[1] is not None)
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
         found = replace(found, starts_by_itself=waits.passes or waits.until is not None)

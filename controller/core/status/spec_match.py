@@ -223,11 +223,7 @@ def _is_replaced_soon(work: Disruption, now: datetime) -> bool:
 
 
 def _stopped_pools(plan: Plan) -> set[str]:
-    return {
-        one.pool
-        for one in plan.rollouts
-        if (one.held and not one.starts_by_itself) or one.stuck or one.idle
-    }
+    return {one.pool for one in plan.rollouts if one.held or one.stuck or one.idle}
 
 
 def left_to_rollout(plan: Plan) -> set[str]:

@@ -99,20 +99,6 @@ def test_broken_surplus_awaits_a_suspension(replicas: int, stalled: str | None) 
     assert stall_before(web, lambda: vm(1) not in web.vms) == stalled
 
 
-@pytest.mark.parametrize("repair", [None, {"graceMinutes": 1, "actions": ["Restart"]}])
-@pytest.mark.parametrize("is_paused", [False, True])
-def test_broken_vm_awaits_a_suspended_rollout(repair: Any, is_paused: bool) -> None:
-    """A broken VM needs no person if a rollout replaces it when a suspension ends, unless that is paused too."""
-    web = RunningFleet(update=quick(0), repair=repair)
-    web.scenario(unhealthy=(HealthFault(vm(1)),))
-    suspend_deletions(web, 60)
-    web.edit(NEW)
-    web.one_pass()
-    if is_paused:
-        web.command("pause")
-    assert bool(stall_before(web, lambda: vm(1) not in web.vms)) is is_paused
-
-
 @pytest.mark.parametrize(
     ("cost", "cores", "stalled"), [(3, 8, None), (4, 6, None), (4, 4, "Quota")]
 )

@@ -278,9 +278,7 @@ def test_waiting_pool_hides_no_stall() -> None:
     assert find_lasting_wait(context, plan) == web.plan.lasting_wait
 
 
-class WithKeptVms(ScalingFleet):
-    """A fleet that may replace VMs while others are deallocated."""
-
+class _WithKeptVms(ScalingFleet):
     def ceiling(self) -> int:
         """How many VMs may exist. Those that are deallocated are no surge."""
         return super().ceiling() + len(self.deallocated)
@@ -288,7 +286,7 @@ class WithKeptVms(ScalingFleet):
 
 def test_deallocated_vms_get_new_size_later() -> None:
     """VMs that were deallocated during the rollout of another size are replaced after their start, also if the earlier sizes are lost."""
-    web = WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
+    web = _WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
     web.reach(4)
     web.needs = 2
     web.reach(2)
@@ -304,7 +302,7 @@ def test_deallocated_vms_get_new_size_later() -> None:
 def test_removed_size_of_a_deallocated_vm() -> None:
     """A size that only deallocated VMs have when it leaves the spec is replaced after their start."""
     small, large = "Standard_D2s_v5", "Standard_E2s_v5"
-    web = WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=[small])
+    web = _WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=[small])
     web.edit(sizes=[large, small])
     web.needs = 3
     web.reach(3)
@@ -324,7 +322,7 @@ def test_removed_size_of_a_deallocated_vm() -> None:
 
 def test_size_edited_twice_while_deallocated() -> None:
     """A deallocated VM gets the last size, although a second edit came before the rollout of the first had ended."""
-    web = WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
+    web = _WithKeptVms(4, autoscale=autoscale(), scaleIn=KEEP, update=quick(0))
     web.reach(4)
     web.needs = 3
     web.reach(3)
@@ -340,7 +338,7 @@ def test_size_edited_twice_while_deallocated() -> None:
 def test_size_of_an_abandoned_rollout() -> None:
     """A deallocated VM loses the size of an unfinished rollout, also if the next edit lists all proven sizes again."""
     small, other = "Standard_D2s_v5", "Standard_D2as_v5"
-    web = WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(600), sizes=[small])
+    web = _WithKeptVms(2, autoscale=autoscale(), scaleIn=KEEP, update=quick(600), sizes=[small])
     web.hold(vm(1), vm(2))
     web.needs = 3
     web.edit(sizes=["Standard_E2s_v5"])
@@ -357,7 +355,7 @@ def test_size_of_an_abandoned_rollout() -> None:
 def test_added_size_spares_a_resized_vm() -> None:
     """A deallocated VM that a person has resized is not replaced for an edit that has only added another size."""
     sizes = ["Standard_D2s_v5"]
-    web = WithKeptVms(3, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=sizes)
+    web = _WithKeptVms(3, autoscale=autoscale(), scaleIn=KEEP, update=quick(0), sizes=sizes)
     web.reach(3)
     web.needs = 2
     web.reach(2)

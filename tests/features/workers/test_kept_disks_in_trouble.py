@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -17,17 +18,13 @@ from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
 )
-from tests.features.workers.test_kept_disks import (
-    ALL,
-    KEEP,
-    NIGHT_ENDS,
-    WithKeptVms,
-    at_night,
-    morning,
-    rules,
-)
+from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
+from tests.harness.worker_fleet import WorkerFleet
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
 
 pytestmark = pytest.mark.slow
 SPOT = {"spot": {"regularPercentageAboveBase": 0, "evictionPolicy": "Deallocate"}}
@@ -143,19 +140,39 @@ def test_room_for_records() -> None:
         fleet_of(tags={f"t{number}": "x" for number in range(24)}, **spec)
 
 
-@pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 3}], ids=["plain", "drained"])
-@pytest.mark.parametrize(("unavailable", "minutes"), [(0, 0), (1, 3)])
-def test_rollout_deletes_no_surplus_vm(drain: Any, unavailable: int, minutes: int) -> None:
-    """If a pool shrinks during a rollout, its surplus VMs are deallocated, and each deleted VM has a successor."""
-    count = {"minReplicas": 4, "maxReplicas": 4}
-    update = quick(0, maxUnavailable=unavailable)
-    web = WithKeptVms(autoscale=count, scaleIn=KEEP, update=update, drain=drain)
+def test_successors_lose_their_tag() -> None:
+    """If a job removes ``evenkeel-replaces`` from each new VM, a rollout still creates one VM for each old one, and keeps none."""
+    web = ScalingFleet(autoscale=rules(), scaleIn=KEEP, update=quick(0))
     web.edit(NEW)
-    web.run(minutes)
-    day = {"name": "day", "from": "00:00", "until": "24:00", "running": 2}
-    web.edit(autoscale=count | {"schedules": [day]})
-    web.converge()
-    assert (len(web.serving), len(web.deallocated)) == (2, 2), web.transcript()
+
+    def untag() -> bool:
+        for name in [name for name, found in web.vms.items() if tags.REPLACES in found.tags]:
+            web.region.world.store(replace(web.vms[name], tags=_untagged(web.vms[name].tags)))
+        return web.last.converged
+
+    web.until(untag)
+    assert (web.images, len(web.sent("create")), web.deallocated) == ({NEW: 3}, 3, set())
+
+
+def _untagged(found: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in found.items() if name != tags.REPLACES}
+
+
+def test_rollout_awaits_no_busy_surplus() -> None:
+    """A rollout ends although the scale-in of its pool waits for workers that are busy until they are closed."""
+    scale_in = KEEP | {"idleFirst": "jobs"}
+    web = WorkerFleet(4, autoscale=autoscale(), scaleIn=scale_in, update=quick(0))
+    web.reach(4)
+    web.jobs, web.needs = {vm(serial): 1 for serial in range(1, 20)}, 3
+    web.run(45)
+    web.edit(NEW)
+
+    def end_jobs() -> bool:
+        web.jobs |= dict.fromkeys(web.closed, 0)
+        return web.rollout.state == "Done"
+
+    web.until(end_jobs)
+    assert web.images[NEW] == 3
 
 
 def test_night_begins_during_a_replacement() -> None:
