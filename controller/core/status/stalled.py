@@ -64,7 +64,7 @@ _BROKEN_VMS = frozenset(
 )
 """Mismatches that end if other work deletes or replaces their VMs. ``NeedsAttention`` names these VMs meanwhile."""
 
-_UNTIL_VMS_CHANGE = _BROKEN_VMS | {DRAINED} | (_LACK_OF_ROOM - REFUSED)
+_UNTIL_VMS_CHANGE = _BROKEN_VMS | (_LACK_OF_ROOM - REFUSED)
 
 ROLLOUT_STUCK = "RolloutStuck"
 """A VM with the new template has not served for long, or too many VMs are unhealthy, so the rollout replaces no other."""
@@ -116,6 +116,8 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
             found
             for found in mismatches
             if not (found.ends_with_vm or found.reason in _UNTIL_VMS_CHANGE)
+            # A scale-in that goes on may take a drained VM.
+            if not (found.reason == DRAINED and plan.observed > plan.desired)
         ]
     stalling = [
         (found.reason, found.message)

@@ -71,6 +71,17 @@ def test_drained_vm_awaits_a_late_request() -> None:
     assert stall_before(web, lambda: web.last.converged) is None, web.transcript()
 
 
+def test_drained_vm_stalls_beside_a_flapping_one() -> None:
+    """The grace period of another VM does not interrupt the stall for a drained VM, which no scale-in will take."""
+    web = RunningFleet(replicas=5, drain={"timeoutMinutes": 2}, repair={"graceMinutes": 20})
+    web.missing = 2
+    web.ask(vm(1), action=Action.DRAIN)
+    web.until(lambda: web.stalled)
+    set_health(web, vm(2), Health.UNHEALTHY)
+    web.run(3)
+    assert web.stalled == "InstancesDrained"
+
+
 def suspend_deletions(web: RunningFleet, minutes: int) -> None:
     until = web.region.clock.at(web.region.clock.elapsed + 60 * minutes).isoformat()
     web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
@@ -96,6 +107,18 @@ def test_broken_surplus_awaits_a_suspension(replicas: int, stalled: str | None) 
     web.scenario(unhealthy=(HealthFault(vm(1)),))
     suspend_deletions(web, 60)
     web.edit(replicas=replicas)
+    assert stall_before(web, lambda: vm(1) not in web.vms) == stalled
+
+
+@pytest.mark.parametrize(("minutes", "stalled"), [(8, None), (60, "RepairFailed")])
+def test_needed_vm_awaits_no_long_suspension(minutes: int, stalled: str | None) -> None:
+    """A broken VM that the fleet needs stalls it, unless the rollout that replaces it resumes within ten minutes."""
+    web = RunningFleet(update=quick(0), repair={"graceMinutes": 1, "actions": ["Restart"]})
+    web.scenario(unhealthy=(HealthFault(vm(1)),))
+    web.until(lambda: web.stalled)
+    suspend_deletions(web, minutes)
+    web.edit(NEW)
+    web.run(2)
     assert stall_before(web, lambda: vm(1) not in web.vms) == stalled
 
 
