@@ -276,7 +276,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
     is_left_alone = not is_asked and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
-    # A VM that Azure is about to evict is drained whether or not a successor can be created.
+    # A VM that Azure is about to evict is drained whether or not a successor can be created. Suspended deletions protect it, above.
     if (one.action is Action.REPLACE and not one.is_imminent) or one.reason in PLANNED_RESTARTS:
         suspended = (
             suspension.block(context.fleet, process, context.now)

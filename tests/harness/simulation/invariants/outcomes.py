@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -585,11 +586,24 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    if stall.plan.desired == len(done.now.members) and not is_still_refused:
+    is_true = is_still_refused or _lacked_vm_during_suspension(done, stall)
+    if stall.plan.desired == len(done.now.members) and not is_true:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
         )
+
+
+def _lacked_vm_during_suspension(done: Situation, stall: PassReport) -> bool:
+    """Whether a VM that the fleet needed was broken, and its rollout suspended for over ten more minutes: docs/concepts/disruptions.md."""
+    soon = stall.observed.observed_at + timedelta(minutes=10)
+    is_suspended = any(
+        one.process in {"create", "delete", "drift"} and one.until > soon
+        for one in done.fleet.suspensions
+    )
+    is_broken = condition(stall, "Stalled").reason in {"RepairFailed", "InstancesUnhealthy"}
+    is_needed = stall.plan.observed <= stall.plan.desired
+    return is_suspended and is_broken and is_needed and bool(stall.plan.rolling)
 
 
 def _has_spot_helper_instead(it: Situation) -> bool:
