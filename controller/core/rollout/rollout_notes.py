@@ -324,10 +324,12 @@ def _stop(context: PlanningContext, progress: Progress) -> tuple[str, datetime |
         return paused.detail, None
     if context.fleet.suspended:
         return "the fleet is suspended", None
-    for process in (Process.DRIFT, Process.CREATE, Process.DELETE):
-        if suspended := suspension.active(context.fleet, process, context.now):
-            return suspension.describe(suspended), suspended.until
-    return None
+    found = (
+        suspension.active(context.fleet, process, context.now)
+        for process in (Process.DRIFT, Process.CREATE, Process.DELETE)
+    )
+    last = max(filter(None, found), key=lambda one: one.until, default=None)
+    return (suspension.describe(last), last.until) if last else None
 
 
 def _running(

@@ -95,7 +95,7 @@ class Mismatch:
 
     ``message`` names what is missing; it is empty if only the number of ready VMs differs. ``lasting``: only a person can
     end it. ``unknown``: the fleet may match, but Azure does not show it. ``stalls``: a change does not continue.
-    ``ends_with_vm``: it is about work that has not begun, and that is no longer needed if other work replaces its VM.
+    ``ends_with_vm``: it is about work that has not begun or a drained VM, and ends if other work replaces or deletes that VM.
     """
 
     reason: str
@@ -158,7 +158,7 @@ def find_mismatches(
         *_needing_person(observed, plan),
         *_unhealthy(plan, observed.observed_at),
         *_unadmitted(observed, plan),
-        *_left_to_person(observed, plan),
+        *_left_to_person(existing, observed, plan),
         *_without_progress(observed, plan),
         *_endless_creations(observed, plan),
         *_failing_creations(fleet, observed, plan, running),
@@ -279,7 +279,7 @@ def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
             )
 
 
-def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
+def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     """VMs that a person has drained, and those with which a drain, a repair or an operation does not continue."""
     drained = [
         one.instance
@@ -288,7 +288,9 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
     ]
     if drained:
         words = f"{some(drained)} {'is' if len(drained) == 1 else 'are'} drained"
-        yield Mismatch(DRAINED, words, lasting=not _in_hand(plan).issuperset(drained))
+        kept = set(drained) - _in_hand(plan)
+        may_go = kept <= _in_shrinking_pools(fleet, observed, plan)
+        yield Mismatch(DRAINED, words, lasting=bool(kept), ends_with_vm=may_go)
     in_hand = _in_hand(plan) | _may_be_spared(plan) | _may_be_moved(observed, plan)
     stuck = (
         work
@@ -304,6 +306,14 @@ def _left_to_person(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         keeps_failing = sum(refusal.failures for refusal in recorded_refusals(observed)) > 1
         stall = _stall_of(first, first.waits, observed.observed_at)
         yield replace(stall, ends_with_vm=is_pending_in_place and not keeps_failing)
+
+
+def _in_shrinking_pools(fleet: Fleet, observed: Observed, plan: Plan) -> set[str]:
+    """Return the VMs of the pools that have too many, not counting those that work has a substitute for."""
+    begun = {work.instance for work in plan.disruptions if work.stage is Stage.MARKED}
+    counts = Counter(vm.pool or "" for vm in observed.owned if vm.name not in begun)
+    shrinking = {pool.name for pool in fleet.pools if counts[pool.name] > pool.count}
+    return {vm.name for vm in observed.owned if (vm.pool or "") in shrinking}
 
 
 def _may_be_spared(plan: Plan) -> set[str]:

@@ -116,8 +116,6 @@ def _stalls(plan: Plan, mismatches: Sequence[Mismatch], now: datetime) -> Iterat
             found
             for found in mismatches
             if not (found.ends_with_vm or found.reason in _UNTIL_VMS_CHANGE)
-            # A scale-in that goes on may take a drained VM.
-            if not (found.reason == DRAINED and plan.observed > plan.desired)
         ]
     stalling = [
         (found.reason, found.message)

@@ -71,13 +71,17 @@ def test_drained_vm_awaits_a_late_request() -> None:
     assert stall_before(web, lambda: web.last.converged) is None, web.transcript()
 
 
-def test_drained_vm_stalls_beside_a_flapping_one() -> None:
-    """The grace period of another VM does not interrupt the stall for a drained VM, which no scale-in will take."""
-    web = RunningFleet(replicas=5, drain={"timeoutMinutes": 2}, repair={"graceMinutes": 20})
+@pytest.mark.parametrize("others", [2, 1])
+def test_drained_vm_stalls_beside_a_flapping_one(others: int) -> None:
+    """The grace period of another VM does not interrupt the stall for a drained VM, which no scale-in of its pool will take."""
+    web = RunningFleet(drain={"timeoutMinutes": 2}, repair={"graceMinutes": 20}, **pools(a=4, b=2))
     web.missing = 2
-    web.ask(vm(1), action=Action.DRAIN)
+    drained, flapping, *_ = (name for name, one in web.vms.items() if one.tags[tags.POOL] == "a")
+    web.ask(drained, action=Action.DRAIN)
     web.until(lambda: web.stalled)
-    set_health(web, vm(2), Health.UNHEALTHY)
+    suspend_deletions(web, 600)
+    web.edit(**pools(a=4, b=others))
+    set_health(web, flapping, Health.UNHEALTHY)
     web.run(3)
     assert web.stalled == "InstancesDrained"
 

@@ -77,3 +77,13 @@ def test_named_vm_goes_while_its_work_waits(wait: str) -> None:
     web.run(10)
 
     assert (vm(1) in web.vms, len(web.serving)) == (False, 2)
+
+
+def test_rollout_names_the_last_suspension() -> None:
+    """A rollout that two suspensions stop waits until the later one ends."""
+    web = RunningFleet(update=quick(0))
+    ends = {"create": "2098-01-01", "delete": "2099-01-01"}
+    why = {"owner": "ops", "reason": "audit"}
+    web.edit(NEW, suspend=[{"process": name, "until": end, **why} for name, end in ends.items()])
+    web.run(3)
+    assert (web.rollout.until.year, web.rollout.waits.split()[0]) == (2099, "deletions")
