@@ -112,7 +112,7 @@ class Ending:
                 name, noticed = it.fleet.ref.name, self.began + _NOTICED_SECONDS
                 most_places[name] = max(most_places[name], it.places)
                 world.report_all("I38", outcomes.few_creations(it, noticed, most_places[name]))
-                self._note_stall(it.fleet.ref)
+                self._note_stall(it)
                 is_paused = any(one.pause for one in situations[0].now.progress.values())
                 holds_wave = any(found.values()) or is_paused or situations[0].wakes_by_itself
                 found[name] = self._obstacle(it, earlier=holds_wave)
@@ -171,9 +171,9 @@ class Ending:
             return "Wave"
         return outcomes.true_stall(it, reports) or outcomes.stop_on_purpose(it, reports) or None
 
-    def _note_stall(self, ref: ScaleSetRef) -> None:
+    def _note_stall(self, it: Situation) -> None:
         """Remember the last report of a stall that was made well after the last change by people, in Azure or of the count."""
-        world = self._world
+        world, ref = self._world, it.fleet.ref
         recoveries = (
             ill.until for ill in world.region.scenario.unhealthy if ill.until <= world.now
         )
@@ -188,6 +188,8 @@ class Ending:
             earlier = self._stalls.get(ref.name)
             if earlier and earlier.status.desired != report.status.desired:
                 del self._stalls[ref.name]
+            if outcomes.lacks_vm_during_suspension(it.fleet, report):
+                continue
             if outcomes.claims_stall(report, follows_load=bool(world.options.traits.autoscale)):
                 self._stalls[ref.name] = report
 

@@ -586,24 +586,26 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    is_true = is_still_refused or _lacked_vm_during_suspension(done, stall)
-    if stall.plan.desired == len(done.now.members) and not is_true:
+    if stall.plan.desired == len(done.now.members) and not is_still_refused:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
         )
 
 
-def _lacked_vm_during_suspension(done: Situation, stall: PassReport) -> bool:
-    """Whether a VM that the fleet needed was broken, and its rollout suspended for over ten more minutes: docs/concepts/disruptions.md."""
+def lacks_vm_during_suspension(fleet: Fleet, stall: PassReport) -> bool:
+    """Whether a stall names a broken VM that the fleet needs, whose rollout stays suspended: docs/concepts/disruptions.md."""
+    plan, said = stall.plan, condition(stall, "Stalled")
+    if plan is None or stall.observed is None:
+        return False
     soon = stall.observed.observed_at + timedelta(minutes=10)
     is_suspended = any(
         one.process in {"create", "delete", "drift"} and one.until > soon
-        for one in done.fleet.suspensions
+        for one in fleet.suspensions
     )
-    is_broken = condition(stall, "Stalled").reason in {"RepairFailed", "InstancesUnhealthy"}
-    is_needed = stall.plan.observed <= stall.plan.desired
-    return is_suspended and is_broken and is_needed and bool(stall.plan.rolling)
+    is_broken = said.reason in {"RepairFailed", "InstancesUnhealthy"}
+    is_outdated = any(name in said.message for name in plan.rolling if name in plan.not_available)
+    return is_suspended and is_broken and is_outdated and plan.observed <= plan.desired
 
 
 def _has_spot_helper_instead(it: Situation) -> bool:
