@@ -214,9 +214,13 @@ def _ends_soon(wait: Blocked) -> bool:
 
 
 def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> bool:
-    """Whether a gate or an announced eviction is awaited, or a VM that does not serve is replaced after other fleets."""
+    """Whether a gate or an announced eviction is awaited, or the VM in the way is replaced after other fleets.
+
+    That is one that does not serve, or else one that a scale-in has to keep.
+    """
     awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
-    notices, names = context.observed.notices, {member.name for member in missing}
+    notices, kept = context.observed.notices, (one.instance for one in _blocked_within(plan))
+    names = {member.name for member in missing} or set(filter(None, kept))
     # The work that the plan shows for such a VM may be a repair, which an outage forbids.
     queued = _queued_pools(plan)
     is_queued = any(context.pools[name].name in queued for name in names.intersection(plan.rolling))

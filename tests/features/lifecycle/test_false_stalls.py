@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.acceptance.selector import parse_selector
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.spot_notices import NoticeType
+from controller.core.model.waves import Policy, Wave
 from controller.core.status.stalled import stalled_condition
 from controller.spec.values import Action
-from providers.base import Health, LockLevel, PowerOperation
+from providers.base import Health, InstanceRequest, LockLevel, PowerOperation, Priority, TagChange
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -26,10 +29,11 @@ from providers.simulated.world.scenario import (
 )
 from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.features.cost.priced import OTHER, PricedFleet
-from tests.features.lifecycle.test_adopted_vms import create_by_hand, image
+from tests.features.lifecycle.test_adopted_vms import create_by_hand, image, rendered
 from tests.features.lifecycle.test_lifecycle_admission import group
 from tests.features.lifecycle.test_promises import Web
 from tests.features.spot_notices.test_noticed_vms import SpotFleet
+from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import set_health
@@ -714,3 +718,30 @@ def test_refused_zone_stalls_after_the_others(single: bool) -> None:
         web.until(lambda: web.stalled, 30)
     assert [record.zone for name, record in web.vms.items() if name in old] == ["1"]
     assert len(web.serving) == 3
+
+
+def test_last_proven_vm_awaits_its_wave() -> None:
+    """A scale-in that keeps the last VM with the earlier template needs no person while the rollout waits for a wave."""
+    dev_first = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
+    world = ManyFleets(dev_first, {"dev": "dev", "prod": "prod"})
+    prod = world.fleets["prod"]
+    made = rendered(prod.pools[0].template.document, "db1")
+    request = InstanceRequest("db1", None, None, SIZES[0], Priority.REGULAR, {}, made)
+    world.region.create(prod.ref, request)
+    world.run(5)
+    world.edit("prod", replicas=2, adopt=["db1"])
+    world.run(5)
+    world.edit("prod", adopt=None)
+    world.region.operate(prod.ref, "db1", TagChange({tags.HOLD: "owner=ops;reason=data"}))
+    world.edit("dev", update=quick(20))
+    world.edit("dev", "prod", template=template(NEW))
+    world.run(1)
+    world.edit("prod", replicas=1)
+
+    world.run(10)
+
+    report = world.reports["prod"]
+    assert "the last VM with the earlier" in report.plan.blocked[0].detail
+    conditions = {found.type: found.status for found in report.status.conditions}
+    assert conditions["Stalled"] == "False"
+    world.until(lambda: len(world.images("prod")) == 1)
