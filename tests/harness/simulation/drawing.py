@@ -263,7 +263,7 @@ def _with_features(rng: random.Random, options: Options) -> Options:
         if rng.random() < chance
     ]
     size = options.replicas or options.max_replicas
-    accepts = partial(is_valid, SpecRepository(), size=size)
+    accepts = partial(is_valid, SpecRepository(), size=size, fleets=options.fleets)
     traits = draw_traits(options.seed, rng, wanted, size, accepts)
     if traits.update:
         more: Block = {"windows": _windows(rng, options.closed)} if options.closed else {}
@@ -319,9 +319,10 @@ def _instance_protection(options: Options) -> list[tuple[float, Event]]:
     ]
 
 
-def is_valid(repository: SpecRepository, traits: Traits, size: int) -> bool:
-    """Whether ``validate`` accepts a spec with these features."""
-    return repository.accepts(DesiredFleet("web", "web", traits.number(size), traits=traits))
+def is_valid(repository: SpecRepository, traits: Traits, size: int, fleets: int = 1) -> bool:
+    """Whether ``validate`` accepts specs with these features. The second fleet has the longer name, which host names may not fit."""
+    name = "workers" if fleets > 1 or traits.waves else "web"
+    return repository.accepts(DesiredFleet(name, name, traits.number(size), traits=traits))
 
 
 def _windows(rng: random.Random, closed: tuple[int, int]) -> Block:

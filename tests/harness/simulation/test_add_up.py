@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import io
+import threading
 from collections import Counter
+from multiprocessing.pool import ThreadPool
 from typing import TYPE_CHECKING
 
 import pytest
@@ -87,3 +89,12 @@ def test_log_has_one_line_a_minute() -> None:
         progress.update(f"after {second} s", float(second))
         progress.clear()
     assert log.getvalue() == "after 60 s\nafter 120 s\n"
+
+
+def test_endless_seed_fails() -> None:
+    """A seed that does not end is named, and ends the run."""
+    ended = threading.Event()
+    with ThreadPool(1) as pool:
+        found = list(run.outcomes_of(pool, lambda _: ended.wait(), range(7, 9), seconds=0))
+        ended.set()
+    assert [outcome.brief for outcome in found] == ["seed 7 has not ended after 0 s"]

@@ -47,3 +47,11 @@ def test_plain_runs_have_no_features() -> None:
     """The runs in which most planted bugs are searched have neither features nor events."""
     runs = [draw(seed, plain=True) for seed in range(100)]
     assert all(options.traits == Traits() and not options.events for options in runs)
+
+
+def test_second_fleet_has_a_valid_spec() -> None:
+    """Features are not drawn together if only the shorter name of the first fleet leaves room for Windows host names."""
+    options = draw(1810328)
+    second = DesiredFleet("workers", "workers", options.replicas, traits=options.traits)
+    assert options.fleets == 2
+    assert SpecRepository().accepts(second)
