@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
 
-_LAST = DeletionBlocker(
+LAST_PROVEN = DeletionBlocker(
     Prevented.AVAILABILITY,
     "it is the last VM with the earlier template, and the new one is not proven yet",
 )
@@ -26,7 +26,7 @@ class LastProven:
 
     def blocker(self, member: Member) -> DeletionBlocker | None:
         """Why a VM is kept; None if it may be deleted."""
-        return _LAST if len(self.names) == 1 and member.name in self.names else None
+        return LAST_PROVEN if len(self.names) == 1 and member.name in self.names else None
 
     def without(self, member: Member) -> LastProven:
         """Return the rule after the deletion of a VM."""

@@ -26,6 +26,7 @@ from controller.core.rollout.advance import advance
 from controller.core.rollout.failures import progress_deadline
 from controller.core.rollout.members import was_created
 from controller.core.rollout.rollout_notes import WAITING
+from controller.core.scaling.last_proven import LAST_PROVEN
 from controller.core.status.failing_creations import only_creates, tries
 from controller.core.status.remedies import ADVICE_IF_UNHEARD
 from controller.core.status.spec_match import is_moving, left_to_rollout, will_change
@@ -126,9 +127,18 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
     is_refused = any(blocked.reason in REFUSED for blocked in plan.obstacles)
     for_work = _FOR_WORK if missing or is_refused else _FOR_WORK | {Prevented.AVAILABILITY}
     is_behind_job = awaits_job(plan) and all(wait.reason in for_work for wait in waits)
-    if has_end or is_behind_job or _awaits_event(context, plan, missing):
+    others = [wait for wait in waits if not _is_kept_for_queued_rollout(context, plan, wait)]
+    only_await_turns = not missing and all(wait.reason in _FOR_WORK for wait in others)
+    is_behind_fleets = len(others) < len(waits) and only_await_turns
+    if has_end or is_behind_job or is_behind_fleets or _awaits_event(context, plan, missing):
         return None
-    return _with_cause(context, plan, waits, missing)
+    return _with_cause(context, plan, others or waits, missing)
+
+
+def _is_kept_for_queued_rollout(context: PlanningContext, plan: Plan, wait: Blocked) -> bool:
+    """Whether a scale-in keeps the last VM with the earlier template for a rollout that waits for other fleets."""
+    pool = context.pools.get(wait.instance or "")
+    return bool(pool and pool.name in _queued_pools(plan) and wait.detail == LAST_PROVEN.detail)
 
 
 def _is_attempt_due(context: PlanningContext) -> bool:
@@ -214,13 +224,9 @@ def _ends_soon(wait: Blocked) -> bool:
 
 
 def _awaits_event(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> bool:
-    """Whether a gate or an announced eviction is awaited, or the VM in the way is replaced after other fleets.
-
-    That is one that does not serve, or else one that a scale-in has to keep.
-    """
+    """Whether a gate or an announced eviction is awaited, or a VM that does not serve is replaced after other fleets."""
     awaits_gate = any(call.phase is HookPhase.GATE for call in plan.hook_calls)
-    notices, kept = context.observed.notices, (one.instance for one in _blocked_within(plan))
-    names = {member.name for member in missing} or set(filter(None, kept))
+    notices, names = context.observed.notices, {member.name for member in missing}
     # The work that the plan shows for such a VM may be a repair, which an outage forbids.
     queued = _queued_pools(plan)
     is_queued = any(context.pools[name].name in queued for name in names.intersection(plan.rolling))

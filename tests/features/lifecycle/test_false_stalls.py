@@ -720,10 +720,40 @@ def test_refused_zone_stalls_after_the_others(single: bool) -> None:
     assert len(web.serving) == 3
 
 
+def _dev_first(**spec: Any) -> ManyFleets:
+    policy = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
+    return ManyFleets(policy, {"dev": "dev", "prod": "prod"}, **spec)
+
+
+def _stall_of_prod(world: ManyFleets) -> str | None:
+    conditions = world.reports["prod"].status.conditions
+    stalls = (one.reason for one in conditions if (one.type, one.status) == ("Stalled", "True"))
+    return next(stalls, None)
+
+
+def test_wave_hides_no_other_stall() -> None:
+    """A scale-in that a promise blocks stays stalled when its fleet gets a rollout that waits for a wave."""
+    world = _dev_first(placement={"zones": ["1", "2", "3"]})
+    counts = {"a": 1, "b": 1, "c": 2}
+    world.edit("prod", quorum={}, **pools(**counts))
+    world.run(20)
+    world.region.use(replace(world.region.scenario, capacity=(CapacityLimit(0, size=SIZES[0]),)))
+    voters = list(world.region.world.vms.members(world.fleets["prod"].ref))
+    zones = [voter.zone for voter in voters]
+    counts[next(one.tags[tags.POOL] for one in voters if zones.count(one.zone) == 1)] -= 1
+    world.edit("prod", **pools(**counts))
+    world.until(lambda: _stall_of_prod(world) == "Promise")
+    world.edit("dev", template=template(NEW), sizes=[OTHER], update=quick(1440))
+    world.edit("prod", **pools(NEW, **counts))
+
+    world.run(25)
+
+    assert (world.state("prod"), _stall_of_prod(world)) == ("Waiting", "Promise")
+
+
 def test_last_proven_vm_awaits_its_wave() -> None:
     """A scale-in that keeps the last VM with the earlier template needs no person while the rollout waits for a wave."""
-    dev_first = Policy((Wave(parse_selector("env=dev"), timedelta(), "env=dev"),))
-    world = ManyFleets(dev_first, {"dev": "dev", "prod": "prod"})
+    world = _dev_first()
     prod = world.fleets["prod"]
     made = rendered(prod.pools[0].template.document, "db1")
     request = InstanceRequest("db1", None, None, SIZES[0], Priority.REGULAR, {}, made)
@@ -740,8 +770,6 @@ def test_last_proven_vm_awaits_its_wave() -> None:
 
     world.run(10)
 
-    report = world.reports["prod"]
-    assert "the last VM with the earlier" in report.plan.blocked[0].detail
-    conditions = {found.type: found.status for found in report.status.conditions}
-    assert conditions["Stalled"] == "False"
+    assert "the last VM with the earlier" in world.reports["prod"].plan.blocked[0].detail
+    assert _stall_of_prod(world) is None
     world.until(lambda: len(world.images("prod")) == 1)

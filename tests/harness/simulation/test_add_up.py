@@ -95,6 +95,6 @@ def test_endless_seed_fails() -> None:
     """A seed that does not end is named, and ends the run."""
     ended = threading.Event()
     with ThreadPool(1) as pool:
-        found = list(run.outcomes_of(pool, lambda _: ended.wait(), range(7, 9), seconds=0))
+        with pytest.raises(SystemExit, match="seed 7 has not ended after 0 s"):
+            list(run.outcomes_of(pool, lambda _: ended.wait(), range(7, 9), seconds=0))
         ended.set()
-    assert [outcome.brief for outcome in found] == ["seed 7 has not ended after 0 s"]
