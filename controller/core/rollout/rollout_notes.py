@@ -324,6 +324,7 @@ def _stop(context: PlanningContext, progress: Progress) -> tuple[str, datetime |
         return paused.detail, None
     if context.fleet.suspended:
         return "the fleet is suspended", None
+    # Each of these suspensions stops it, so it goes on when the last one ends.
     found = (
         suspension.active(context.fleet, process, context.now)
         for process in (Process.DRIFT, Process.CREATE, Process.DELETE)

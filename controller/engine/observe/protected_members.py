@@ -1,7 +1,7 @@
 """Reads Azure's instance protection of the VMs that a plan deletes, that a rollout waits for, or whose part of a cost limit it gives away.
 
-Azure shows the protection only for one VM at a time, so it is read for the candidates alone: of deletions, as many as one batch has.
-Without the permission to read it, deletions continue as if there were none.
+Azure shows the protection only for one VM at a time, so it is read for the candidates: of deletions, as many as one batch has. Others are
+read only after some were found protected. Without the permission to read it, deletions continue as if there were none.
 """
 
 from __future__ import annotations
