@@ -308,6 +308,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         changes=_changes(context, pool, progress),
         image_version=progress.good_image if is_rollback else progress.image,
         pause=pause_record.describe(scale_set.tags, progress.key) if scale_set else "",
+        returns_to_spec=followed_images.returns_to_spec(context, progress),
     )
 
 

@@ -269,14 +269,13 @@ def _is_automatic(one: Disruption) -> bool:
 
 
 def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
-    """The VMs will not get the template of the spec."""
-    for one in plan.rollouts:
-        if one.is_rolled_back:
-            yield Mismatch(
-                ROLLED_BACK,
-                rollout_notes.describe(one),
-                lasting=not (one.outdated or one.until) or one.held or one.stuck,
-            )
+    """A rollback needs a person once it has ended or stopped, unless it only waits for a time on its way to the spec."""
+    for rollout in plan.rollouts:
+        if rollout.is_rolled_back:
+            has_ended = not (rollout.outdated or rollout.until)
+            is_delayed = rollout.returns_to_spec and rollout.until is not None
+            lasting = has_ended or rollout.stuck or (rollout.held and not is_delayed)
+            yield Mismatch(ROLLED_BACK, rollout_notes.describe(rollout), lasting)
 
 
 def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch]:

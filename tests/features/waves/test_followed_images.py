@@ -15,6 +15,7 @@ from providers.base import PowerOperation
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
+from tests.features.lifecycle.test_false_stalls import stall_before, suspend_deletions
 from tests.features.workers.test_kept_disks import at_night, morning
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import OLD, SIZES, RunningFleet, pools, quick, template, vm
@@ -565,3 +566,23 @@ def test_vm_held_through_many_versions() -> None:
     web.hold(vm(1), value=None)
     web.converge()
     assert web.images == {"30.0.7": 2}
+
+
+@pytest.mark.parametrize("cause", ["skipped", "not followed", "undone"])
+def test_suspended_rollback(cause: str) -> None:
+    """A suspended rollback stalls its fleet only if the spec will still want the other version afterwards."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images[V1])
+    if cause == "skipped":
+        web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    else:
+        web.command("undo")
+    if cause == "not followed":
+        web.edit(update=quick(0, maxSurge=2))
+    suspend_deletions(web, 30)
+    stall = stall_before(web, lambda: web.last.converged)
+    assert (stall, V1 in web.images) == (
+        ("RolledBack", True) if cause == "undone" else (None, False)
+    )
+    assert web.images[first] == 2
