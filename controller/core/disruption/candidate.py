@@ -76,8 +76,9 @@ class Candidate:
         return self.reason is Reason.ASKED and self.effect is Effect.FORBIDS and is_on_vm
 
     def proposal(self, kind: Kind) -> Proposal:
-        """Return what the gate is asked."""
-        return Proposal(self.member, kind, self.reason, self.why, self.action)
+        """Return what the gate is asked. Work that a notice hurries has the limits of a notice."""
+        reason = Reason.EVICTION_NOTICE if self.is_imminent else self.reason
+        return Proposal(self.member, kind, reason, self.why, self.action)
 
     def has_begun(self, record: DisruptionRecord | None) -> bool:
         """Whether a record is for this work. A replacement continues if only its reason changes."""

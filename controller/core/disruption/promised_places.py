@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.hung import may_be_due_to_hook
+from controller.core.disruption.spot_notices import about_to_be_evicted
 from controller.core.disruption.work import is_kept_drained
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
@@ -44,13 +45,17 @@ _VOLUNTARY = frozenset(
 
 
 def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
-    """Whether the successor of a VM must keep the promises. A VM that does not work, or whose domain fails, is as good as missing."""
+    """Whether the successor of a VM must keep the promises.
+
+    A VM that does not work, is about to be evicted, or whose domain fails, is as good as missing.
+    """
     is_given_up = member.instance.zone in context.fleet.lost_zones
     is_broken = kept_promises.is_broken(context, member) and not may_be_due_to_hook(context, member)
     if reason not in _VOLUNTARY or is_given_up or is_broken:
         return False
     pool, domain = _place(context, member)
-    if member.name in context.lost or domain in outage.failing_domains(context):
+    is_lost = member.name in context.lost or member.name in about_to_be_evicted(context)
+    if is_lost or domain in outage.failing_domains(context):
         return False
     return not _yields_to_second_try(context, pool, domain)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun
+from controller.core.disruption.spot_notices import about_to_be_evicted
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.suggestions import suggest
@@ -40,9 +41,12 @@ _NOT_IN = {
 
 def find_requests(context: PlanningContext) -> Iterator[Candidate]:
     """Yield the VMs with a request that is not carried out yet, and those that stay stopped or drained."""
+    evicted = about_to_be_evicted(context)
     for member, record in begun(context, Reason.ASKED):
         why = _WHY.get(record.action, f"{record.action} was requested")
-        candidate = Candidate(member, Reason.ASKED, why, record.action)
+        # The record of a request is all that remembers it, so a notice cannot take its place.
+        is_imminent = record.action is Action.REPLACE and member.name in evicted
+        candidate = Candidate(member, Reason.ASKED, why, record.action, is_imminent=is_imminent)
         if (
             record.action is Action.DRAIN
             and record.drained_at

@@ -9,6 +9,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.budget import budget_of
 from controller.core.disruption.candidate import Candidate, begun
 from controller.core.disruption.disruption_records import key_of, read_records
@@ -71,6 +72,13 @@ def find_noticed(context: PlanningContext) -> Iterator[Candidate]:
         yield from _within_limit(context, early, notices.early_percent, set(marked))
 
 
+@once_per_context
+def about_to_be_evicted(context: PlanningContext) -> set[str]:
+    """Return the VMs that are drained at once for a ``Preempt`` notice."""
+    noticed = find_noticed(context) if context.observed.notices else ()
+    return {candidate.member.name for candidate in noticed if candidate.is_imminent}
+
+
 def _can_be_replaced(context: PlanningContext, member: Member, *, is_imminent: bool) -> bool:
     """Whether a VM has a successor or can get one. Otherwise it would block the budget, or lose disks that a scale-in keeps."""
     pool = context.pools[member.name]
@@ -130,7 +138,7 @@ def _is_new(context: PlanningContext, member: Member) -> bool:
 
 def is_urgent(context: PlanningContext, draft: PlanDraft) -> bool:
     """Whether the next pass brings a VM that is about to be evicted closer to its successor or its drain."""
-    imminent = {one.member.name for one in find_noticed(context) if one.is_imminent}
+    imminent = about_to_be_evicted(context)
     for one in draft.disruptions:
         if one.instance not in imminent or one.stage not in {Stage.MARKED, Stage.DRAINING}:
             continue

@@ -287,3 +287,29 @@ def test_preempt_while_another_returns() -> None:
     web.reporting = {vm(2): PREEMPT}
     web.one_pass()
     assert web.names("drain") == [vm(1), vm(2)]
+
+
+def _requested_without_capacity(**update: Any) -> SpotFleet:
+    web = SpotFleet(update=update)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.ask(vm(2))
+    web.missing, web.reporting = 1, {vm(2): PREEMPT}
+    web.run(10)
+    return web
+
+
+@pytest.mark.parametrize("unavailable", [0, 1])
+def test_preempt_during_requested_replacement(unavailable: int) -> None:
+    """A VM whose requested replacement gets no successor is drained for its eviction, but not deleted."""
+    web = _requested_without_capacity(maxUnavailable=unavailable)
+    assert web.kinds(vm(2)) == ["drain"]
+
+
+def test_request_outlasts_a_notice() -> None:
+    """If no eviction follows, the VM serves again, and is replaced as requested when there is capacity."""
+    web = _requested_without_capacity(maxUnavailable=0)
+    web.reporting = {}
+    web.until(lambda: vm(2) in web.serving, 15)
+    web.scenario(capacity=())
+    web.converge()
+    assert web.kinds(vm(2)) == ["drain", "restore", "drain", "delete"]

@@ -93,9 +93,11 @@ class Disruption:
         ]
 
     def is_preempted(self, truth: DisruptionChecker) -> bool:
-        """Whether the VM is disrupted because Azure has announced its eviction."""
+        """Whether the VM is disrupted because Azure has announced its eviction. A requested replacement keeps its reason then."""
         is_announced = (self.vm.name, NoticeType.PREEMPT) in truth.world.notices.sent
-        return is_announced and self.reason == "EvictionNotice"
+        is_replaced = any(record.action is Action.REPLACE for record in self.disruption_records)
+        is_requested = self.reason == "Asked" and is_replaced
+        return is_announced and (self.reason == "EvictionNotice" or is_requested)
 
     def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
         """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
