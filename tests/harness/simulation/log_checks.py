@@ -83,6 +83,8 @@ class LogChecks:
         process, ref = self._process, self._ref(name)
         if process is None or ref is None or (named != name and self._has_own_spec(process, name)):
             return
+        if named != name and facts.get("revision") == "":
+            return  # A second spec that was never valid is frozen apart from the fleet.
         checker = self._world.checker
         state = self._world.controllers.services[process].store.fleet(ref.id.lower())
         checker.set_last_reported(
