@@ -149,15 +149,8 @@ def _lowest_version(vms: Sequence[Member], template: Template) -> str:
 
 
 def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:
-    is_empty = all(member.adopted for member in members.active(context, pool))
-    is_empty = is_empty and not members.outdated(context, pool, progress)
     is_own = progress.is_followed and progress.state is not State.DONE
-    has_not_begun = (
-        is_own
-        and progress.state is State.ROLLING
-        and (is_empty or wave_turn.is_waiting(context, progress))
-    )
-    if has_not_begun:
+    if is_own and progress.state is State.ROLLING and _may_choose_again(context, pool, progress):
         return _chosen_again(context, pool, progress, edit)
     if is_own and progress.image in _skipped(context):
         return _without_skipped(context, pool, progress)
@@ -168,6 +161,21 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress, edit: int
         return progress
     version = _due(context, pool, progress.image)
     return _started(context, pool, progress, version, edit) if version else progress
+
+
+def _may_choose_again(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a rollout waits for its turn, or no VM has its version or is about to get it.
+
+    A pool may be empty because the rollout has deleted its last VM. Another version would need a new turn, so the successor
+    would get the earlier one, and be deleted again.
+    """
+    if wave_turn.is_waiting(context, progress):
+        return True
+    has_own_vms = any(not member.adopted for member in members.active(context, pool))
+    if has_own_vms or members.outdated(context, pool, progress):
+        return False
+    allowed = {entry.version for entry in _candidates(context, pool, progress.good_image)}
+    return members.has_no_place(context, pool, progress) or progress.image not in allowed
 
 
 def _chosen_again(context: PlanningContext, pool: Pool, progress: Progress, edit: int) -> Progress:

@@ -372,13 +372,14 @@ def test_edit_during_a_good_version() -> None:
 
 
 def test_later_version_begins_the_steps_again() -> None:
-    """If a pool loses its VMs late in a rollout and takes a later version, that one is not proven by the steps of the earlier."""
+    """If a pool is emptied late in a rollout and takes a later version, that one is not proven by the steps of the earlier."""
     web, first = _web(minAgeDays=0)
     web.region.publish_image(V1)
     web.until(lambda: web.rollout.step == 2)
     web.region.publish_image(V2)
     for name in web.vms:
         web.by_hand(name, SingleDelete())
+    web.edit(replicas=0)
     web.until(lambda: web.rollout.image_version == V2, 5)
     assert (web.rollout.step, web.rollout.changes) == (1, (f"image.version {first} -> {V2}",))
 
@@ -586,3 +587,35 @@ def test_suspended_rollback(cause: str) -> None:
         ("RolledBack", True) if cause == "undone" else (None, False)
     )
     assert web.images[first] == 2
+
+
+def test_only_vm_is_replaced_once() -> None:
+    """A pool that has deleted its only VM for a version goes on with that one, although a later one waits for the first wave."""
+    world = _dev_and_prod()
+    world.edit("prod", update=_following(minAgeDays=0) | {"maxSurge": 0, "maxUnavailable": 1})
+    for version in (V1, V2):
+        world.region.publish_image(version)
+        world.skip(1)
+        world.converge("dev")
+        world.skip(20)
+    world.run(30)
+    members = world.reports["prod"].observed.members
+    assert [(one.name, one.instance.image_version) for one in members] == [("prod-000002", V1)]
+
+
+@pytest.mark.parametrize("is_skipped", [False, True], ids=["deleted", "skipped"])
+def test_version_is_withdrawn_without_vms(*, is_skipped: bool) -> None:
+    """If a version is withdrawn after the only VM was deleted for it, the next VM gets the proven one."""
+    deletes_first = {"maxSurge": 0, "maxUnavailable": 1}
+    update = _following(minAgeDays=0) | deletes_first
+    web = RunningFleet(replicas=1, template=template("latest"), update=update)
+    (first,) = web.images
+    published = web.region.scenario.images
+    web.region.publish_image(V1)
+    web.until(lambda: not web.vms)
+    if is_skipped:
+        web.edit(update=_following(minAgeDays=0, skip=[V1]) | deletes_first)
+    else:
+        web.scenario(images=published)
+    web.converge()
+    assert (web.images, web.names("create")) == ({first: 1}, [vm(2)])
