@@ -120,6 +120,7 @@ class DisruptionChecker(InvariantChecker):
         last_disks: The disk of the last VM that each slot has had.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
         moved_between_pools: How many VMs each fleet has got while an edit was taking others from a pool.
+        parted: The successors and substitutes of each fleet that an edit has put into another pool than their originals.
     """
 
     replacements = REPLACED | _BESIDE_POOL
@@ -149,6 +150,7 @@ class DisruptionChecker(InvariantChecker):
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}
         self.moved_between_pools: Counter[str] = Counter()
+        self.parted: dict[str, set[str]] = {}
         self._without_place: set[str] = set()
         self.had_quota = False
         self._broke: set[str] = set()
@@ -512,6 +514,9 @@ class DisruptionChecker(InvariantChecker):
         }
         self.moved_between_pools[change.ref.name] += features.is_move_between_pools(
             self, change, intent.fleet, moments
+        )
+        self.parted.setdefault(change.ref.name, set()).update(
+            features.parted_from_originals(intent.fleet, moments[-1])
         )
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))

@@ -814,6 +814,7 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
         least_cost(it.fleet, [it.now], it.now.members.values()),
     )
     places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
+    places += len(checker.parted.get(ref.name, ()))
     # The successor and the substitute of one deleted VM count once, and both stay while another VM does not work.
     members, not_deleted = it.now.members, {None, *it.now.vms}
     broken = members.keys() - it.now.proven

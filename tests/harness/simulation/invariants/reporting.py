@@ -221,7 +221,8 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
-    kept = {one.instance for one in plan.blocked if _CONDITION_OF.get(one.reason) == "Locked"}
+    protections = {Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED}
+    kept = {one.instance for one in plan.blocked if one.reason in protections}
     # A quarantine deletes nothing, so a delete lock does not stop it.
     quarantined = _entering_quarantine(plan, observed)
     kept -= quarantined - {one.instance for one in plan.blocked if "ReadOnly" in one.detail}
