@@ -75,6 +75,24 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     )
 
 
+def after_handover(memory: Memory) -> Memory:
+    """Forget for how long things have been as they are, because another process may have seen them change.
+
+    The next pass takes these times from the scale set and records them there, like the first one of a process.
+    """
+    companions = memory.companions
+    return replace(
+        memory,
+        is_first_pass=None,
+        not_serving_since=(),
+        unconfirmed_since=(),
+        seen_starting=frozenset(),
+        hook_answers=(),
+        lasting_wait=None,
+        companions=companions and replace(companions, down_since={}, up_at={}, unread_since={}),
+    )
+
+
 def hooks_act_since(observed: Observed) -> dict[str, datetime]:
     """Return since when a drain hook may make the probe of a VM fail, by name. The grace period of such a failure begins after the drain."""
     records = records_by_name(observed)

@@ -246,7 +246,7 @@ class Memory:
         unconfirmed_since: Since when each other VM has been starting or unknown.
         seen_starting: Those of them that Azure was starting meanwhile.
         health_reports: The health of VMs for which the list shows none, and when it was read by name.
-        is_first_pass: Whether the latest observation is the first of this process; None before it.
+        is_first_pass: Whether the latest observation is the first since this process got the fleet; None before it.
         outages: When each outage of ``Plan.outages`` was last seen.
         excused_until: That of the last plan.
         lasting_wait: That of the last plan.

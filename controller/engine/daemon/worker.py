@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from controller.core.acceptance.accepted_specs import superseded
 from controller.core.acceptance.first_part import is_harmless
+from controller.core.context.memory_updates import after_handover
 from controller.core.context.pending_deletions import after_clock_change, after_interrupted_pass
 from controller.core.lifecycle import health_reads
 from controller.core.model import manager
@@ -222,6 +223,8 @@ async def _run_pass(
     deps.store.update_fleet(entry.key, working=True)
     known = state.report.memory if state.report else Memory()
     known = after_clock_change(known, deps.clock_epoch(), deps.clock.now)
+    is_same_tenure = 0 < state.tenure == deps.fleet_lease.tenure(entry.key)
+    known = known if is_same_tenure else after_handover(known)
     started: list[PassReport] = []
     try:
         with deps.fleet_lease.working_on(entry.key):
