@@ -75,12 +75,15 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     )
 
 
-def after_handover(memory: Memory) -> Memory:
+def after_handover(memory: Memory, now: datetime) -> Memory:
     """Forget for how long things have been as they are, because another process may have seen them change.
 
     The next pass takes these times from the scale set and records them there, like the first one of a process.
     """
-    companions = memory.companions
+    if companions := memory.companions:
+        # A VM that has failed a probe stays suspect until a read shows otherwise.
+        down_since = dict.fromkeys(companions.down_since, now)
+        companions = replace(companions, down_since=down_since, up_at={}, unread_since={})
     return replace(
         memory,
         is_first_pass=None,
@@ -89,7 +92,7 @@ def after_handover(memory: Memory) -> Memory:
         seen_starting=frozenset(),
         hook_answers=(),
         lasting_wait=None,
-        companions=companions and replace(companions, down_since={}, up_at={}, unread_since={}),
+        companions=companions,
     )
 
 

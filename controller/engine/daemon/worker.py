@@ -224,7 +224,7 @@ async def _run_pass(
     known = state.report.memory if state.report else Memory()
     known = after_clock_change(known, deps.clock_epoch(), deps.clock.now)
     is_same_tenure = 0 < state.tenure == deps.fleet_lease.tenure(entry.key)
-    known = known if is_same_tenure else after_handover(known)
+    known = known if is_same_tenure else after_handover(known, deps.clock.now)
     started: list[PassReport] = []
     try:
         with deps.fleet_lease.working_on(entry.key):

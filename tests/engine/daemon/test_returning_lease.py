@@ -6,11 +6,14 @@ from datetime import timedelta
 
 import pytest
 
+from controller.core.context.memory_updates import after_handover
 from controller.engine.lease.fleet_lease import NoLease
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.companions import FailedProbe
 from providers.simulated.world.scenario import HealthFault
 from tests.engine.daemon.daemon_setup import DaemonSetup, accepted_specs, run_daemon
-from tests.harness.running_fleet import RunningFleet, vm
+from tests.features.companions.companion_fleet import CompanionFleet
+from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 
 pytestmark = pytest.mark.slow
 GRACE = timedelta(minutes=10).total_seconds()
@@ -70,3 +73,16 @@ def test_unsteady_lease_prevents_no_repair() -> None:
 
     run_daemon(story, SimulatedProvider(web.region), fleet_lease=lease)
     assert vm(4) in web.vms
+
+
+def test_failed_probe_outlasts_a_handover() -> None:
+    """A VM that failed its probe does not become available by a new tenure while the pool cannot be read."""
+    web = CompanionFleet(update=quick(progressDeadlineMinutes=8))
+    web.scenario(failed_probes=(FailedProbe(image=NEW),))
+    web.edit(NEW)
+    web.until(lambda: "does not show" in web.said)
+    web.fail("forbidden")
+    web.run(2)
+    web.memory = after_handover(web.memory, web.region.clock.now)
+    web.run(40)
+    assert web.names("delete") == []
