@@ -100,7 +100,7 @@ class PoolRollout:
         pause: Such as ``paused by ana: errors``; empty unless a known person has paused it.
         expected_end: When it will probably end; None if that is unknown.
         starts_by_itself: It waits for its turn, which comes without a person.
-        returns_to_spec: It rolls back a version that the spec skips or no longer follows.
+        returns_to_spec: It rolls back a version that the spec skips or no longer follows, and no VM is protected for good.
     """
 
     pool: str

@@ -387,8 +387,8 @@ def has_next_version(context: PlanningContext, pool: Pool, progress: Progress) -
     return _of_pool(context, pool, progress, progress.edit).state is State.ROLLING
 
 
-def returns_to_spec(context: PlanningContext, progress: Progress) -> bool:
-    """Whether a pool matches its spec after its rollback, because that skips the version or no longer follows the image."""
+def is_withdrawn(context: PlanningContext, progress: Progress) -> bool:
+    """Whether a pool rolls back a version that its spec skips or no longer follows."""
     is_unwanted = context.fleet.update.image is None or progress.image in _skipped(context)
     return progress.is_followed and progress.state is State.ROLLED_BACK and is_unwanted
 

@@ -308,8 +308,14 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         changes=_changes(context, pool, progress),
         image_version=progress.good_image if is_rollback else progress.image,
         pause=pause_record.describe(scale_set.tags, progress.key) if scale_set else "",
-        returns_to_spec=followed_images.returns_to_spec(context, progress),
+        returns_to_spec=_returns_to_spec(context, pool, progress),
     )
+
+
+def _returns_to_spec(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    if not followed_images.is_withdrawn(context, progress):
+        return False
+    return all(obstacle.until for obstacle in steps.skipped(context, pool, progress).values())
 
 
 def _changes(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, ...]:

@@ -619,3 +619,29 @@ def test_version_is_withdrawn_without_vms(*, is_skipped: bool) -> None:
         web.scenario(images=published)
     web.converge()
     assert (web.images, web.names("create")) == ({first: 1}, [vm(2)])
+
+
+def test_lock_stalls_rollback_beside_a_hold() -> None:
+    """A lock needs a person although the hold of another VM ends in twenty days."""
+    web, _ = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images[V1] == 2)
+    web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    web.lock(vm(3))
+    web.hold(vm(4), value=f"owner=o;reason=a;until={web.region.clock.at(20 * 86400):%FT%TZ}")
+    web.run(40)
+    assert web.stalled == "RolledBack"
+
+
+def test_later_version_after_lost_vms() -> None:
+    """A pool that loses its VMs and still wants them begins the steps again for a later version."""
+    web, _ = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.rollout.step == 2)
+    web.region.publish_image(V2)
+    for name in web.vms:
+        web.by_hand(name, SingleDelete())
+    web.until(lambda: web.rollout.image_version == V2)
+    assert web.rollout.step == 1
+    web.converge()
+    assert web.images == {V2: 2}
