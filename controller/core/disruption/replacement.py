@@ -166,7 +166,7 @@ class _Advancer:
             self._outcomes.draft.blocked.append(obstacle)
         is_lost = one.is_imminent and one.effect is Effect.NONE
         is_drained = self._may_drain_ahead(work) or (
-            is_lost and drain.is_needed(context, one.member) and not self._is_last(one.member)
+            is_lost and drain.is_needed(context, one.member) and not self._serves_to_the_end(work)
         )
         is_left = is_left_to_other_process(context, record, obstacle)
         if is_drained and not is_left:
@@ -209,6 +209,13 @@ class _Advancer:
     def _begin_drain(self, one: Candidate, record: DisruptionRecord) -> None:
         begun = record.draining(drain_start(self._context, one.member))
         self._outcomes.add(one, begun, Stage.DRAINING, drain.BEGINNING.waits)
+
+    def _serves_to_the_end(self, work: Work) -> bool:
+        """Whether a VM is the last of its pool until its eviction. A notice undoes no drain that a request alone allows."""
+        pool = self._context.pools[work.member.name].name
+        unhurried = replace(self._proposal(work), reason=work.candidate.reason)
+        is_needed = floor.least(self.gate.ledger, unhurried, pool, Answer.YES) > 0
+        return self._is_last(work.member) and (is_needed or work.record.drained_at is None)
 
     def _is_last(self, member: Member) -> bool:
         """Whether no other VM of its pool serves. The ledger also counts drained ones, which may take long to come back."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.guard import stateful
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
+from controller.core.model.spot_notices import NoticeType
 from controller.spec.values import Action
 from providers.base import PowerState
 from providers.documents import mapping_in, mappings_in
@@ -132,6 +133,12 @@ def read_records(observed: Observed) -> dict[str, str]:
         for one in observed.owned
         if records and (key := key_of(one)) in records
     }
+
+
+def is_preempted(observed: Observed, member: Member) -> bool:
+    """Whether a VM has reported that Azure is about to evict it."""
+    notices = observed.notices.by_vm if observed.notices else {}
+    return notices.get(member.instance.unique_id or "") is NoticeType.PREEMPT
 
 
 def allowed_surplus(fleet: Fleet, observed: Observed) -> Counter[str]:

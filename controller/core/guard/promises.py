@@ -42,7 +42,7 @@ def check(proposal: Proposal) -> Iterator[str]:
     if not is_calm or has_vacancy:
         return
     if not any(SUBSTITUTE_FOR in vm.instance.tags for vm in vms):
-        yield from _replacements(fleet, vms, plan, _marked(observed))
+        yield from _replacements(fleet, vms, plan, observed)
         # A cost limit goes before the promises, and a VM that is being replaced keeps none.
         if not (observed.costs or disruption.allowed_surplus(fleet, observed).total()):
             yield from _scale_in(fleet, vms, plan)
@@ -56,10 +56,10 @@ def _marked(observed: Observed) -> set[str]:
 
 
 def _replacements(
-    fleet: Fleet, vms: Sequence[Member], plan: Plan, marked: Collection[str]
+    fleet: Fleet, vms: Sequence[Member], plan: Plan, observed: Observed
 ) -> Iterator[str]:
     """No VM is deleted for a successor in another domain, if the fleet is then further from a promise."""
-    names = {vm.name for vm in vms}
+    names, marked = {vm.name for vm in vms}, _marked(observed)
     successors = {name: vm for vm in vms if (name := vm.instance.tags.get(REPLACES, "")) in names}
     staying = [vm for vm in vms if vm.name not in successors]
     is_complete = all(len(_of_pool(staying, pool)) == pool.count for pool in fleet.pools)
@@ -73,7 +73,8 @@ def _replacements(
         successors[vm.name].name: vm for vm in vms if vm.name in postponed and vm.name in successors
     }
     outcomes = (staying, [kept.get(vm.name, vm) for vm in staying])
-    deleted = _victims(plan, _BY_CHOICE)
+    lost_anyway = {vm.name for vm in vms if disruption.is_preempted(observed, vm)}
+    deleted = _victims(plan, _BY_CHOICE) - lost_anyway
     for old in (vm for vm in vms if vm.name in deleted and vm.name in successors):
         new = successors[old.name]
         pool = next(pool for pool in fleet.pools if old in _of_pool(vms, pool))

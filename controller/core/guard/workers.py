@@ -12,7 +12,6 @@ from controller.core.model.availability import Answer, is_degraded_since_creatio
 from controller.core.model.reasons import Reason
 from controller.core.model.roles import read_list
 from controller.core.model.serials import number_of
-from controller.core.model.spot_notices import NoticeType
 from controller.core.model.tags import DISRUPTIONS
 from controller.spec.values import Action, Process
 from providers.base import Health, PowerState
@@ -112,14 +111,13 @@ def _disrupted(observed: Observed, plan: Plan) -> set[str]:
         for step in plan.operations
         if step.reason in _VOLUNTARY and step.action not in {Action.UPDATE, Action.START}
     }
-    notices = observed.notices.by_vm if observed.notices else {}
     return {
         one.name
         for one in observed.members
         if one.name in names
         and serves(one.instance, observed.observed_at) is not Answer.NO
         and not _never_took_work(observed, one)
-        and notices.get(one.instance.unique_id or "") is not NoticeType.PREEMPT
+        and not disruption.is_preempted(observed, one)
     }
 
 

@@ -313,3 +313,30 @@ def test_request_outlasts_a_notice() -> None:
     web.scenario(capacity=())
     web.converge()
     assert web.kinds(vm(2)) == ["drain", "restore", "drain", "delete"]
+
+
+def test_guard_accepts_successor_in_another_zone() -> None:
+    """The guard accepts the plans for a requested replacement with a notice in a full zone."""
+    web = SpotFleet()
+    web.scenario(capacity=(CapacityLimit(0, zone=web.vms[vm(2)].zone),))
+    web.ask(vm(2))
+    web.run(3)
+    web.missing, web.reporting = 1, {vm(2): PREEMPT}
+    web.run(5)
+    web.until(lambda: vm(2) not in web.vms, 10)
+    assert len(web.serving) == 3
+
+
+def test_notice_undoes_no_requested_drain() -> None:
+    """The only VM, drained as requested, gets no connections back for its eviction."""
+    web = SpotFleet(
+        replicas=1, update={"maxSurge": 0, "maxUnavailable": 1}, drain={"timeoutMinutes": 5}
+    )
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    web.run(1)
+    web.reporting = {vm(1): PREEMPT}
+    for _ in range(4):
+        web.skip(0.1)
+        web.one_pass()
+    assert web.kinds(vm(1)) == ["drain"]

@@ -120,7 +120,7 @@ class DisruptionChecker(InvariantChecker):
         last_disks: The disk of the last VM that each slot has had.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
         moved_between_pools: How many VMs each fleet has got while an edit was taking others from a pool.
-        parted: The successors and substitutes of each fleet that an edit has put into another pool than their originals.
+        parted: The VMs of each fleet that an edit has put into another pool than their successors or substitutes.
     """
 
     replacements = REPLACED | _BESIDE_POOL
@@ -516,7 +516,7 @@ class DisruptionChecker(InvariantChecker):
             self, change, intent.fleet, moments
         )
         self.parted.setdefault(change.ref.name, set()).update(
-            features.parted_from_originals(intent.fleet, moments[-1])
+            features.parted_originals(intent.fleet, moments[-1])
         )
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))

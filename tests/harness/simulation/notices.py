@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
 _REPEAT_SECONDS = 60
+_VALID_SECONDS = 180
 _OLD_ENOUGH_SECONDS = 7200.0
 """Early notices have no effect on a VM in its first hour."""
 
@@ -31,6 +32,11 @@ class Notices:
         self._world = world
         self._inboxes: dict[Process, Inbox] = {}
         self.sent: set[tuple[str, NoticeType]] = set()
+        self._ends: dict[str, float] = {}
+
+    def is_preempted(self, name: str, at: float) -> bool:
+        """Whether a ``Preempt`` notice of a VM may have been valid at this time or since."""
+        return at <= self._ends.get(name, -1.0)
 
     def inbox_of(self, process: Process, clock: Clock) -> Inbox:
         """Return the empty inbox of a new daemon."""
@@ -50,6 +56,9 @@ class Notices:
                 )
             self.sent.add((vm.name, kind))
             seconds = rng.choice([30, 150, 400])
+            if kind is NoticeType.PREEMPT:
+                end = world.now + seconds + _VALID_SECONDS
+                self._ends[vm.name] = max(end, self._ends.get(vm.name, end))
             for delay in range(0, seconds, _REPEAT_SECONDS):
                 world.later(delay, partial(self._post, vm, kind))
             if kind is NoticeType.PREEMPT or rng.random() < 0.5:

@@ -96,8 +96,9 @@ class Disruption:
         """Whether the VM is disrupted because Azure has announced its eviction. A requested replacement keeps its reason then."""
         is_announced = (self.vm.name, NoticeType.PREEMPT) in truth.world.notices.sent
         is_replaced = any(record.action is Action.REPLACE for record in self.disruption_records)
-        is_requested = self.reason == "Asked" and is_replaced
-        return is_announced and (self.reason == "EvictionNotice" or is_requested)
+        if self.reason == "Asked" and is_replaced:
+            return truth.world.notices.is_preempted(self.vm.name, self.moments[0].at)
+        return is_announced and self.reason == "EvictionNotice"
 
     def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
         """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
@@ -173,7 +174,7 @@ def _drained_voter_is_spare(one: Disruption) -> Iterator[str]:
 def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     limits = limits_of(one.fleet, pool)
     if one.action is Action.DRAIN and one.is_preempted(truth):
-        return min(1, limits.wanted)
+        return min(1, limits.wanted - limits.missing * (one.reason == "Asked"))
     if one.reason == "EvictionNotice":
         # It uses none of ``maxUnavailable``, but other work that goes on beside it may.
         records = one.moments[0].disruption_records
@@ -385,7 +386,7 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
     for name, vm in one.moments[-1].vms.items():
         record = one.moments[0].disruption_records.get(name)
         # An eviction does not wait for the last job of another VM: docs/reference/spot-notices.md.
-        if passes_jobs and record and record.acted_at is None and record.reason != one.reason:
+        if passes_jobs and record and record.acted_at is None and record.reason != "EvictionNotice":
             continue
         is_out = name in one.taken or all(
             name in moment.drained or truth.is_operated(moment.vms.get(name, vm))

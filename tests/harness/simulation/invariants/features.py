@@ -276,14 +276,14 @@ def is_move_between_pools(
     return None in free or (has_surplus and len(fleet.pools) > 1)
 
 
-def parted_from_originals(fleet: Fleet, now: Moment) -> Iterator[str]:
-    """Yield the VMs that were created for another of the same pool, if an edit has given the two to different pools."""
-    for name, vm in now.members.items():
+def parted_originals(fleet: Fleet, now: Moment) -> Iterator[str]:
+    """Yield the VMs for which another of the same pool was created, if an edit has given the two to different pools."""
+    for vm in now.members.values():
         original = now.members.get(vm.tags.get(tags.REPLACES) or vm.tags.get(tags.SUBSTITUTE_FOR))
         former = vm.tags.get(tags.FORMER_POOL)
         was_beside = original and former and original.tags.get(tags.FORMER_POOL) == former
         if was_beside and pool_of(fleet, vm) is not pool_of(fleet, original):
-            yield name
+            yield original.name
 
 
 def _is_edit(
