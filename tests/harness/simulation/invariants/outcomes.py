@@ -41,7 +41,7 @@ from tests.harness.simulation.moments import (
     with_most_vms,
 )
 from tests.harness.simulation.old_set import old_ref
-from tests.harness.simulation.options import Event, Fault
+from tests.harness.simulation.options import Coordination, Event, Fault
 from tests.harness.simulation.spec_text import MANAGED_LOCK, SCARCE_FAMILY
 
 if TYPE_CHECKING:
@@ -606,6 +606,14 @@ def lacks_vm_during_suspension(fleet: Fleet, stall: PassReport) -> bool:
     is_broken = said.reason in {"RepairFailed", "InstancesUnhealthy"}
     is_outdated = any(name in said.message for name in plan.rolling if name in plan.not_available)
     return is_suspended and is_broken and is_outdated and plan.observed <= plan.desired
+
+
+def lacks_template_of_other_daemon(world: World, stall: PassReport) -> bool:
+    """Whether a daemon without leases cannot change VMs in place, and cannot know that another will: docs/concepts/leases.md."""
+    said, options = condition(stall, "Stalled"), world.options
+    has_own_store = options.coordination is Coordination.NONE and options.controllers > 1
+    lacks_it = said.reason == Prevented.NEEDS_REPLACEMENT and "is not stored here" in said.message
+    return has_own_store and lacks_it
 
 
 def _has_spot_helper_instead(it: Situation) -> bool:
