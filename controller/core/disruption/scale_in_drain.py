@@ -56,13 +56,16 @@ def drain_first(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def drain_for_quarantine(outcomes: Outcomes, members: Collection[Member]) -> None:
-    """Continue the requested drain of VMs whose pool is removed. No other rule acts on VMs without a pool."""
+    """Carry out the requested drain of VMs whose pool is removed. No other rule acts on VMs without a pool."""
     context = outcomes.context
     for member in members:
         record = context.disruption_records.get(member.name)
         if record and record.reason is Reason.ASKED and record.action is Action.DRAIN:
             one = Candidate(member, Reason.ASKED, "its quarantine was requested", Action.DRAIN)
-            record, state = drain.draining(context, one, record)
+            if record.drained_at is None:
+                record, state = record.draining(drain_start(context, member)), drain.BEGINNING
+            else:
+                record, state = drain.draining(context, one, record)
             outcomes.count_as_drained(one)
             outcomes.carry_out(one, state)
             outcomes.add(one, record, Stage.DRAINING if state.waits else Stage.RESTING, state.waits)

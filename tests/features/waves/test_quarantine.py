@@ -334,3 +334,19 @@ def test_new_vm_joins_the_drained_one(number: int) -> None:
     web.edit(replicas=3)
     web.converge()
     assert sorted(web.vms[name].zone for name in web.serving) == ["1", "2", "3"]
+
+
+def test_pool_goes_before_the_drain_begins() -> None:
+    """A VM whose drain had to wait goes into quarantine when the removal of its pool is approved."""
+    web = RunningFleet(**pools(a=2, b=2))
+    web.missing = 2
+    request_quarantine(web, vm(3), hours=48)
+    web.lock(vm(3), LockLevel.READ_ONLY)
+    web.run(5)
+    web.edit(**pools(a=2))
+    web.run(2)
+    web.region.world.own_locks.clear()
+    web.approve()
+    web.converge()
+    assert [member.name for member in web.last.observed.quarantined] == [vm(3)]
+    assert (web.serving, web.names("delete")) == ({vm(1), vm(2)}, [vm(4)])
