@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.cleanup.orphans import all_members_present
+from controller.core.disruption.work import is_kept_drained
 from controller.core.gate.kept_promises import earlier_sizes
 from controller.core.gate.proposal import WORK
 from controller.core.lifecycle import tag_copies
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
 
 
 def pass_on(context: PlanningContext, draft: PlanDraft) -> None:
@@ -65,9 +67,8 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     busy.update(_in_domains_to_shrink(context, draft))
     # While other VMs come and go, the place that a helper has taken may yet get a better one.
     if draft.placed or context.by_phase.deleting or context.decisions.replacing:
-        # A VM that works is deleted because the helper takes its place. One that has failed leaves a gap.
-        failed = {name for name in gone if context.health.get(name) is not Answer.YES}
-        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, failed))
+        gaps = {vm.name for vm in draft.deleted if _leaves_gap(context, vm)}
+        busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, gaps))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.
     if context.observed.costs:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}
@@ -84,6 +85,11 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         if not tag_copies.obstacle(context, one, {})
     ]
     draft.add_steps(steps[:MAX_PER_PASS])
+
+
+def _leaves_gap(context: PlanningContext, deleted: Member) -> bool:
+    """Whether a VM was out of service already, so that it went without a look at where its successor is."""
+    return context.health.get(deleted.name) is not Answer.YES or is_kept_drained(context, deleted)
 
 
 def _in_domains_to_shrink(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:

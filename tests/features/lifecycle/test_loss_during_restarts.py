@@ -8,6 +8,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.model import tags
+from controller.spec.values import Action
 from providers.operations import SingleDelete, TagChange
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.harness.running_fleet import RunningFleet, quick, vm
@@ -73,3 +74,19 @@ def test_guard_allows_only_the_move() -> None:
     for plan in (replace(web.plan, steps=(beside,)), replace(web.plan, substituted=())):
         found = guard.check(web.fleet, seen, plan, seen.observed_at)
         assert "the fleet would have 4 VMs; the spec wants 3" in found
+
+
+def test_drained_vm_returns_to_its_zone() -> None:
+    """A drained VM that is replaced on request does not leave its place to a leftover successor in another zone."""
+    web = RunningFleet(update=quick(0, maxSurge=2, maxUnavailable=1))
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(5)
+    web.ask(vm(3))
+    web.until(lambda: web.sent("create"))
+    drain = web.disruption_records[vm(1)]
+    web.write_tags(web.tags | {tags.LEAVING: drain.text})
+    web.run(10)
+    assert len(web.vms) == 4
+    web.ask(vm(1))
+    web.converge()
+    assert (len(web.zones), web.names("delete")) == (3, [vm(1), vm(4)])
