@@ -341,7 +341,13 @@ def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> It
     """Yield the times before which the fleet may go on by itself."""
     ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
     # For a stopped VM that a rollout leaves out, the plan does not show when repair starts it.
-    starts = (one for one in all_candidates(context) if one.reason is Reason.STOPPED)
+    # It starts none that a person has a request for.
+    requested = {work.instance for work in plan.disruptions if work.reason is Reason.ASKED}
+    starts = (
+        candidate
+        for candidate in all_candidates(context)
+        if candidate.reason is Reason.STOPPED and candidate.member.name not in requested
+    )
     ends.update(
         start.obstacle.until for start in starts if start.obstacle and not start.needs_person
     )

@@ -9,6 +9,7 @@ import pytest
 
 from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.hooks import HookResult
+from controller.spec.values import Action
 from providers.base import Health, LockLevel, PowerOperation, PowerState
 from providers.middleware import Middleware
 from providers.simulated.world.scenario import (
@@ -338,3 +339,13 @@ def test_forbidden_replacement_hides_no_failed_rollout() -> None:
     web.edit(**pools(NEW, a=3, b=2))
     web.run(40)
     assert (web.rollout.cause, web.stalled) == ("Failed", "RolloutStuck")
+
+
+def test_repair_starts_no_vm_of_a_person() -> None:
+    """Single passes report a restart that waits for a VM which a person has stopped: no repair will start that."""
+    web = RunningFleet(repair=RESTART_ONLY)
+    web.missing = 1
+    web.ask(vm(1), action=Action.STOP)
+    web.run(10)
+    web.ask(vm(2), action=Action.RESTART)
+    assert web.stalls_of_single_passes(6)[-1] == "Availability"
