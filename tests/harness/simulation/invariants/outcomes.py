@@ -291,6 +291,11 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
         *(name for name, one in records if one.reason in {Reason.ASKED, Reason.SCALE_IN}),
     }
     halted = {name for name in trying & taken if is_being_updated(members[name])}
+    # Neither does one that a scale-in has drained: a hook may make its probe fail.
+    if it.fleet.drain and it.fleet.drain.hooks and it.has_surplus:
+        halted |= {
+            name for name, one in records if one.reason is Reason.SCALE_IN and one.drained_at
+        }
     is_tried = any(
         members[name].life.phase is Phase.RUNNING
         for name in trying - world.checker.without_extensions - it.left_by_people - halted
@@ -448,7 +453,8 @@ def _may_not_replace(it: Situation) -> bool:
 
 def _awaiting_reimage(it: Situation) -> set[str]:
     records = it.now.disruption_records.items()
-    return {name for name, record in records if record.action is Action.REIMAGE and record.waits}
+    unsent = ((name, record) for name, record in records if record.acted_at is None)
+    return {name for name, record in unsent if record.action is Action.REIMAGE}
 
 
 def _reimages_earlier_template(it: Situation) -> bool:
