@@ -96,6 +96,8 @@ def remove_members(
         is_early = member.name in first
         proposal = Proposal(member, Kind.POOL_REMOVAL, Reason.POOL_REMOVED, why, early=is_early)
         if key_of(member) in requested and not gate.refusal(proposal):
+            # It is not deleted, but stands in for no other VM any more.
+            gate.ledger = gate.ledger.after(proposal)
             for_quarantine.append(member)
         elif gate.admit_or_report(proposal):
             admitted.append(proposal)

@@ -18,7 +18,7 @@ from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
 from providers.base import LockLevel, SingleDelete
-from providers.simulated.world.scenario import Call, CallFailure, CallFault
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
@@ -350,3 +350,19 @@ def test_pool_goes_before_the_drain_begins() -> None:
     web.converge()
     assert [member.name for member in web.last.observed.quarantined] == [vm(3)]
     assert (web.serving, web.names("delete")) == ({vm(1), vm(2)}, [vm(4)])
+
+
+def test_quarantine_counts_in_a_pool_removal() -> None:
+    """The one VM that the fleet can spare is not spent on both a quarantine and a deletion."""
+    other = pools(NEW, b=3)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+    web = RunningFleet(**pools() | {"pools": [*pools(a=1)["pools"], other]}, update={"maxSurge": 3})
+    request_quarantine(web, vm(4), hours=48)
+    web.lock(vm(4), LockLevel.READ_ONLY)
+    web.run(3)
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.edit(**pools(a=3))
+    web.run(2)
+    web.region.world.own_locks.clear()
+    web.approve()
+    web.run(12)
+    assert web.serving == {vm(1), vm(2), vm(3)}
