@@ -193,9 +193,9 @@ def _chosen_again(context: PlanningContext, pool: Pool, progress: Progress, edit
 def _without_skipped(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Roll back a version that was added to ``skip``. Afterwards the pool matches its spec."""
     if progress.state is State.ROLLING:
-        is_possible = failures.rollback_obstacle(context, progress) is None
-        undone = replace(failures.rolled_back(context, progress), is_undone=True)
-        return undone if is_possible else progress
+        if failures.rollback_obstacle(context, progress):
+            return progress
+        progress = replace(failures.rolled_back(context, progress), is_undone=True)
     if members.outdated(context, pool, progress):
         return progress
     return _ended(context, pool, progress)

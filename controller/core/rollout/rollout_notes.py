@@ -233,8 +233,9 @@ def _rollout(
     if found.state == "Done" and progress.state is State.ROLLING and is_switched_off(context, pool):
         first = progress.waits or Blocked(Prevented.SWITCHED_OFF, _DEALLOCATED)
         return replace(found, state=WAITING, waits=first.detail, until=first.until)
-    if end := _end_of_rollback(found, context, pool, progress):
-        return replace(found, waits=end, until=context.now)
+    goes_on = not advance.is_stopped(context)
+    if goes_on and followed_images.has_next_version(context, pool, progress):
+        return replace(found, waits="a later version of the image is next", until=context.now)
     if found.idle and progress.waits:
         found = replace(found, waits=progress.waits.detail, until=progress.waits.until)
     if found.idle or not (found.outdated or found.proving):
@@ -248,17 +249,6 @@ def _rollout(
         found = replace(found, starts_by_itself=waits.passes or waits.until is not None)
         return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
     return _in_steps(found, context, pool, progress, draft)
-
-
-def _end_of_rollback(
-    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress
-) -> str:
-    """Say why the next pass ends a rollback that this one has decided; empty if it does not."""
-    if advance.is_stopped(context):
-        return ""
-    if followed_images.has_next_version(context, pool, progress):
-        return "a later version of the image is next"
-    return "no VM has the skipped version" if found.returns_to_spec and not found.outdated else ""
 
 
 def _in_steps(

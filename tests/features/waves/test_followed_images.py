@@ -648,12 +648,12 @@ def test_later_version_after_lost_vms() -> None:
 
 
 def test_skip_before_the_first_new_vm() -> None:
-    """A version that is skipped before any VM has it stalls nothing, and nobody is advised to skip it."""
+    """A version that is skipped before any VM has it needs no rollback, and stalls nothing."""
     web, first = _web(minAgeDays=0)
     web.region.publish_image(V1)
     web.until(lambda: web.rollout.state == "Rolling")
     web.edit(update=_following(minAgeDays=0, skip=[V1]))
     web.one_pass()
-    assert (web.stalled, "image.skip" in web.said) == (None, False)
+    assert (web.rollout.state, web.stalled) == ("Done", None)
     web.converge()
     assert (web.images, web.requests) == ({first: 2}, [])
