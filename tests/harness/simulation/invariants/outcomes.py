@@ -291,8 +291,9 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
         *(name for name, one in records if one.reason in {Reason.ASKED, Reason.SCALE_IN}),
     }
     halted = {name for name in trying & taken if is_being_updated(members[name])}
-    # Neither does one that a scale-in has drained: a hook may make its probe fail.
-    if it.fleet.drain and it.fleet.drain.hooks and it.has_surplus:
+    # Neither does one whose drain for a scale-in is recorded: a hook may have made its probe fail.
+    wanted = next(min(pool.replicas, most) for own, _, most in it.ranges if own is pool)
+    if it.fleet.drain and it.fleet.drain.hooks and len(members) > wanted:
         halted |= {
             name for name, one in records if one.reason is Reason.SCALE_IN and one.drained_at
         }
@@ -437,7 +438,9 @@ def _keeps_unwanted_vm(it: Situation) -> bool:
     is_asked |= any(
         is_in_lost_zone(it.fleet, it.now.vms[name]) for name in kept & it.now.vms.keys()
     )
-    return is_asked or bool(kept and it.has_surplus)
+    held = replace(it.now, vms=it.remains).held | protected_by(it.fleet, it.world.region.clock.now)
+    keeps_pool = any(name in held and not pool_of(it.fleet, vm) for name, vm in it.remains.items())
+    return is_asked or keeps_pool or bool(kept and it.has_surplus)
 
 
 def _may_not_replace(it: Situation) -> bool:
@@ -454,7 +457,8 @@ def _may_not_replace(it: Situation) -> bool:
 def _awaiting_reimage(it: Situation) -> set[str]:
     records = it.now.disruption_records.items()
     unsent = ((name, record) for name, record in records if record.acted_at is None)
-    return {name for name, record in unsent if record.action is Action.REIMAGE}
+    requests = ((name, record) for name, record in unsent if record.reason is Reason.ASKED)
+    return {name for name, record in requests if record.action is Action.REIMAGE}
 
 
 def _reimages_earlier_template(it: Situation) -> bool:
