@@ -339,6 +339,9 @@ def successor_has_quota(truth: DisruptionChecker, one: Disruption) -> Iterator[s
     is_for_size = is_rolling and lacks_quota and version_in(one.pool).has_scarce_size
     if is_for_size and one.action is Action.REPLACE and one.reason == "Drifted" and one.was_healthy:
         others = one.others(one.pool, lambda moment: frozenset(moment.vms))
+        # A VM that this pass only restarts keeps its place.
+        own = replace(one, taken=frozenset()).others(one.pool, lambda moment: frozenset(moment.vms))
+        others |= {name for name in own & one.moments[-1].vms.keys() if _stays(truth, name)}
         if len(others) < one.pool.replicas:
             yield f"{one}: its successor has no quota, and only {sorted(others)} are left"
 
