@@ -89,10 +89,7 @@ class Ending:
         update = world.options.traits.update or {}
         each_vm = 30 + 900 * world.options.traits.health
         # Repair replaces no VM in its first hour, and stops only after three replacements have failed.
-        # It gets the VMs of a bad image if they fail late, or while old VMs are down too.
-        has_bad_vms = world.events.bad and world.record.sometimes["deleted as Unhealthy"]
-        is_left_to_repair = has_bad_vms or Event.LATE_IMAGE in world.events.happened
-        repairs_in_vain = world.options.traits.repair and is_left_to_repair
+        repairs_in_vain = world.options.traits.repair and Event.LATE_IMAGE in world.events.happened
         # With ``perHour``, a VM may need one turn for maintenance or an operation, and one for the rollout.
         most_vms = max(world.checker.most_billed.values(), default=0)
         paced = max(4, 2 * most_vms / update["perHour"]) if "perHour" in update else 0
