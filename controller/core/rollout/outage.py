@@ -88,15 +88,21 @@ def suspect_words(context: PlanningContext, domain: str) -> str:
 
 
 def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
-    """Whether more than a fifth of the VMs with a proven template are down, in a pool or in the fleet."""
-    unproven = _unproven(context)
-    down = {member.name for member in old_vms_down(context)}
-    groups = (members.active(context, pool), context.by_phase.active) if down else ()
-    for group in groups:
-        old = [one for one in group if one.name not in unproven]
-        if 100 * sum(one.name in down for one in old) > OUTAGE_PERCENT * len(old):
-            return True
-    return False
+    """Whether more than a fifth of the VMs with a proven template seem down for a common cause, in a pool or in the fleet."""
+    if not old_vms_down(context):
+        return False
+    groups = (members.active(context, pool), context.by_phase.active)
+    return any(_has_outage(context, group) for group in groups)
+
+
+def _has_outage(context: PlanningContext, group: Sequence[Member]) -> bool:
+    old = {vm.name for vm in group} - _unproven(context)
+    down = [vm for vm in old_vms_down(context) if vm.name in old]
+    if not any(context.health[name] is Answer.YES for name in old):
+        return 100 * len(down) > OUTAGE_PERCENT * len(old)
+    # Beside VMs that serve, a single one has a problem of its own. A stopped one stays off when an outage is over.
+    broken = sum(classify(vm.instance, context.now) is not Phase.STOPPED for vm in down)
+    return broken > 1 and 100 * broken > OUTAGE_PERCENT * len(old)
 
 
 @once_per_context

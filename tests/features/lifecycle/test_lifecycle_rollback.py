@@ -11,6 +11,7 @@ import pytest
 from controller.engine.converge import Convergence, EndReason, converge
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from providers.errors import Transient
+from providers.operations import PowerOperation
 from providers.simulated.world.scenario import (
     BadTemplate,
     CreationFault,
@@ -453,3 +454,29 @@ def test_promotion_proves_no_template() -> None:
     web.run(90)
     assert "Done" not in web.states
     assert (web.rollout.state, web.images, len(web.serving)) == ("RolledBack", {OLD: 1}, 1)
+
+
+@pytest.mark.parametrize(("replicas", "stopped"), [(3, [2]), (4, [1]), (9, [1, 2])])
+def test_stopped_vms_are_no_outage(replicas: int, stopped: list[int]) -> None:
+    """A bad image is rolled back although VMs have shut themselves down before the edit, and repair does not start them."""
+    web = RunningFleet(replicas=replicas, update=quick(), repair={"actions": ["Replace"]})
+    for number in stopped:
+        web.by_hand(vm(number), PowerOperation.POWER_OFF)
+    web.run(30)
+    serving = web.serving
+    web.region.add(BAD)
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "RolledBack")
+    assert serving <= web.serving
+
+
+def test_one_unhealthy_vm_is_no_outage() -> None:
+    """A bad image is rolled back although one of three old VMs is unhealthy and held."""
+    web = RunningFleet(update=quick())
+    web.hold(vm(2))
+    web.region.make_unhealthy(vm(2))
+    web.run(30)
+    web.region.add(BAD)
+    web.edit(NEW)
+    web.until(lambda: web.rollout.state == "RolledBack")
+    assert {vm(1), vm(3)} <= web.serving
