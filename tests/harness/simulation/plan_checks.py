@@ -63,7 +63,6 @@ def violations(
         found += [("I10", words) for words in quorum_is_kept(observed, plan, traits)]
     found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]
     listed = _all_open_serials_listed(observed)
-    excluded = fleet.placement.excluded if fleet else frozenset()
     for seen, part in () if _has_own_order(traits) else _pools(observed, plan, traits, fleet):
         if not listed:
             found += [("I10", words) for words in running_stay_during_scale_out(seen, part)]
@@ -71,12 +70,12 @@ def violations(
             # VMs whose deletion may still arrive are deleted first, whatever their state and zone.
             continue
         if not _spread_decides(seen, part, traits):
-            found += [("I10", words) for words in not_running_deleted_first(seen, part, excluded)]
+            found += [("I10", words) for words in not_running_deleted_first(seen, part, fleet)]
         if (
             not report.memory.unavailable
             and not report.memory.half_open
             and traits.is_plainly_spread
-            and not excluded
+            and not (fleet and fleet.placement.excluded)
             and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
@@ -242,13 +241,12 @@ def _all_open_serials_listed(observed: Observed) -> bool:
     return serials is None or listed.issuperset(range(serials.floor, serials.next))
 
 
-def not_running_deleted_first(
-    observed: Observed, plan: Plan, excluded: frozenset[str]
-) -> Iterator[str]:
+def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | None) -> Iterator[str]:
     """I10: a scale-in deletes VMs that do not run before VMs that run.
 
-    If substitutes are the whole surplus, no lower count allows that. Then these go, or VMs of ``excluded`` zones in their place.
+    If substitutes are the whole surplus, no lower count allows that. Then these go, or VMs of excluded zones in their place.
     """
+    excluded = fleet.placement.excluded if fleet else frozenset()
     in_place = Counter(_places(observed, plan).values())
     is_shrinking = len(in_place) > plan.desired
     given_up = {
@@ -264,7 +262,11 @@ def not_running_deleted_first(
         if not _is_substitute(observed, plan, one)
         if is_shrinking or one.name not in given_up
     ]
-    kept = {*(one.instance for one in plan.blocked), *plan.replacing}
+    kept = {
+        *(one.instance for one in plan.blocked),
+        *plan.replacing,
+        *(fleet.holds if fleet else ()),
+    }
     # A failed VM that goes into quarantine leaves its pool with this plan, too.
     entries = read_entries(observed, dict(plan.records))
     quarantined = {key for key, entry in entries.items() if entry.has_failed}

@@ -235,9 +235,9 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
     surplus = Counter(vm.pool or "" for vm in counted) + Counter(joining) - wanted
     adopted = (vm.pool or "" for vm in counted if ADOPTED in vm.instance.tags)
     full = {*adopted, *joining} & surplus.keys()
-    if not full or not surplus.keys() <= wanted.keys():
+    if full.isdisjoint(freed) or not surplus.keys() <= wanted.keys():
         return False
-    staying = [vm for vm in counted if vm.name not in going and freed[vm.pool or ""]]
+    staying = [vm for vm in counted if vm.name not in going]
     left = surplus - freed - _substitutes(staying)
     return full.isdisjoint(left) and not _is_large(left.total(), plan.desired)
 
