@@ -18,7 +18,7 @@ from controller.core.lifecycle.extensions import has_health_extension, template_
 from controller.core.model import tag_values, tags
 from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import BackendPool, Serials, Waves
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import serial_of
 from controller.core.model.snapshots import read_member
@@ -273,7 +273,7 @@ def _catalog(
     """Return the catalog with what the VMs of a plan use and free, so that no pass exceeds a quota."""
     if observed.catalog is None:
         return None
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     named = {pool.name: pool for pool in fleet.pools}
     return catalog_after(
         observed.catalog,
@@ -314,7 +314,7 @@ def _started(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Member]:
     installed = (step.instance for step in plan.steps if isinstance(step, Install))
     starting = {*plan.creating, *plan.installing, *installed}
     starting.update(plan.warming)
-    pools = assign_pools(fleet, observed.managed, observed.observed_at) if starting else {}
+    pools = read_pools(fleet, observed, observed.managed) if starting else {}
     warm = record.read_entries(observed, dict(plan.records))
     stopping = {serial for serial, one in warm.items() if one.stage is WarmStage.DEALLOCATING}
     for member in observed.members:

@@ -25,7 +25,7 @@ from controller.core.migration import share
 from controller.core.model import tag_values, tags
 from controller.core.model.autoscale import Peak, State
 from controller.core.model.availability import LEAVING, Phase, classify
-from controller.core.model.pools import assign_pools, assign_with_role
+from controller.core.model.pools import assign_with_role, read_pools
 from controller.core.model.serials import read_open_serials, serial_of
 from controller.core.model.unclaimed import find_unclaimed
 from controller.core.rollout.progress import key_of_pool
@@ -282,7 +282,7 @@ def _entries(
     everyone = (*members, *observed.with_role)
     if {one.pool or "" for one in everyone} <= names:
         return found
-    pools = _assigned(fleet, members, found, observed.observed_at)
+    pools = _assigned(fleet, observed, members, found)
     pools |= assign_with_role(fleet, observed, pools)
     moves = {(one.pool or "", pools[one.name].name) for one in everyone if one.name in pools}
     sources, targets = (Counter(move[side] for move in moves) for side in (0, 1))
@@ -293,7 +293,7 @@ def _entries(
 
 
 def _assigned(
-    fleet: Fleet, members: Sequence[Member], stored: Mapping[str, PoolCount], now: datetime
+    fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
 ) -> dict[str, Pool]:
     """Assign the VMs to pools. Only a new pool has room up to ``maxReplicas``: another one would take over a removed pool."""
     tagged = {one.pool or "" for one in members}
@@ -304,7 +304,7 @@ def _assigned(
         return pool.replicas if pool.name in tagged else most_replicas(pool)
 
     pools = tuple(pool.supposing(room(pool)) for pool in fleet.pools)
-    return assign_pools(replace(fleet, pools=pools), members, now)
+    return read_pools(replace(fleet, pools=pools), observed, members)
 
 
 def _count(
@@ -312,7 +312,7 @@ def _count(
 ) -> Counter[str]:
     pools = {one.name: one.pool or "" for one in members}
     if not set(pools.values()) <= {pool.name for pool in fleet.pools}:
-        assigned = _assigned(fleet, members, stored, observed.observed_at)
+        assigned = _assigned(fleet, observed, members, stored)
         pools = {name: pool.name for name, pool in assigned.items()}
     doubled = _doubled(fleet, observed, members)
     return Counter(

@@ -17,7 +17,7 @@ from controller.core.autoscale.replicas import (
 from controller.core.migration import share
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.autoscale import State
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.protection import limits
 from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout.progress import key_of_pool
@@ -112,7 +112,7 @@ def _joining(context: PlanningContext, pool: Pool, count: int) -> int:
     """Count the VMs of removed pools that a pool with this count would take. Their deletion needs an approval."""
     fleet, outside = context.fleet, context.by_phase.outside
     pools = tuple(one.supposing(count) if one.name == pool.name else one for one in fleet.pools)
-    assigned = assign_pools(replace(fleet, pools=pools), context.observed.owned, context.now)
+    assigned = read_pools(replace(fleet, pools=pools), context.observed, now=context.now)
     return sum(vm.name in assigned for vm in outside)
 
 

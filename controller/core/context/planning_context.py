@@ -21,7 +21,7 @@ from controller.core.model.availability import (
     classify,
     is_surely_off,
 )
-from controller.core.model.pools import assign_pools, assign_with_role
+from controller.core.model.pools import assign_with_role, read_pools
 from controller.core.model.reasons import Reason
 from controller.core.model.topology import Topology, read_topology
 from controller.core.model.unclaimed import find_unclaimed
@@ -357,7 +357,7 @@ def build_context(
     owned = observed.managed if fleet.absent else observed.owned
     managed = tuple(sorted((*owned, *adopting), key=_NAME))
     unclaimed = find_unclaimed(fleet, observed, window, now)
-    pools = assign_pools(fleet, (*managed, *unclaimed), now)
+    pools = read_pools(fleet, observed, (*managed, *unclaimed), now)
     outside = tuple([member for member in managed if member.name not in pools])
     in_pools = tuple([member for member in managed if member.name in pools]) if outside else managed
     return PlanningContext(
@@ -386,7 +386,7 @@ def count_active(fleet: Fleet, observed: Observed, now: datetime) -> Counter[str
     """Count the ``active`` VMs by pool name, faster than by building the whole context."""
     managed = (*observed.owned, *_adopting(fleet, observed, now))
     active = [one for one in managed if one.is_normal or classify(one.instance, now) not in LEAVING]
-    pools = assign_pools(fleet, managed, now)
+    pools = read_pools(fleet, observed, managed, now)
     return Counter([pools[one.name].name for one in active if one.name in pools])
 
 

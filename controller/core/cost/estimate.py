@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import with_counts
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.existing_set import as_it_exists
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.prices import Cost, PlanCost, PricedVm
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
@@ -99,7 +99,7 @@ def billed(fleet: Fleet, observed: Observed) -> dict[str, PricedVm]:
 def _managed(fleet: Fleet, observed: Observed) -> dict[str, PricedVm]:
     adopting = {name.lower() for name in fleet.adopt}
     members = [one for one in observed.members if one.owned or one.name.lower() in adopting]
-    pools = assign_pools(fleet, members, observed.observed_at)
+    pools = read_pools(fleet, observed, members)
     return {one.name: existing_vm(one, pools.get(one.name)) for one in members}
 
 

@@ -15,7 +15,7 @@ from controller.core.autoscale.schedules import occurrences
 from controller.core.disruption import budget
 from controller.core.early_warnings.findings import HEADROOM_LOW, Finding, unknown
 from controller.core.model.phrases import counted, of_pool
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import Prevented
 from controller.core.placement import subnet_choice
 from controller.core.placement.offerings import QuotaBudget
@@ -76,7 +76,7 @@ def _pool_names(fleet: Fleet, observed: Observed) -> dict[str, str]:
     """Return the pool of each VM. Adopted ones have no tag for it."""
     if len(fleet.pools) == 1:
         return dict.fromkeys((one.name for one in observed.owned), fleet.pools[0].name)
-    assigned = assign_pools(fleet, observed.owned, observed.observed_at)
+    assigned = read_pools(fleet, observed)
     return {name: pool.name for name, pool in assigned.items()}
 
 

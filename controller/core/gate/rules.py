@@ -20,7 +20,7 @@ from controller.core.gate import floor
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Answer, is_off
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import REGION
 from controller.core.protection import disruption_blockers, limits
@@ -119,7 +119,7 @@ def _no_place_for_removed_pool(ledger: Ledger, proposal: Proposal) -> Blocked | 
     if _is_pool_removal_approved(context):
         return None
     others = [vm for vm in context.observed.owned if vm.name != member.name]
-    joined = assign_pools(context.fleet, others, context.now)
+    joined = read_pools(context.fleet, context.observed, others, context.now)
     joining = next((vm.name for vm in outside if vm.name in joined), None)
     words = f"{joining} would take its place, and the deletion of {joining} is not approved"
     return Blocked(Prevented.APPROVAL, words) if joining else None

@@ -17,7 +17,7 @@ from controller.core.disruption import disruption_records
 from controller.core.migration.record import read_record
 from controller.core.model import tags
 from controller.core.model.availability import Answer, Phase, serves
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.protection.limits import is_observe_only
@@ -92,7 +92,7 @@ def _migrating(fleet: Fleet, observed: Observed, direction: Direction) -> dict[s
     record = read_record(observed, migration)
     if record and (record.is_undone if direction is Direction.BACK else record.is_done):
         return {}
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     return {
         one.name: ids
         for one in observed.owned
@@ -125,11 +125,11 @@ def _by_role(fleet: Fleet, observed: Observed) -> dict[_Role, dict[str, list[str
         return found
     if fleet.absent or is_observe_only(fleet):
         return found
-    now, progress = observed.observed_at, read_progress(observed)
+    progress = read_progress(observed)
     marked = disruption_records.records_by_name(observed)
     if not marked and all(one.state in {State.IDLE, State.DONE} for one in progress.values()):
         return found
-    pools = assign_pools(fleet, observed.owned, now)
+    pools = read_pools(fleet, observed)
     successors = _successors(observed, marked, pools)
     for member in observed.owned:
         pool, record = pools.get(member.name), marked.get(member.name)

@@ -27,6 +27,7 @@ from controller.core.model.availability import (
     is_surely_off,
     serves,
 )
+from controller.core.model.roles import awaiting_quarantine
 from controller.core.model.tags import FORMER_POOL, REPLACES, SUBSTITUTE_FOR, created_from
 from providers.base import Priority
 from providers.documents import mapping_in
@@ -39,17 +40,30 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
 
 
-def assign_pools(fleet: Fleet, members: Sequence[Member], now: datetime) -> dict[str, Pool]:
+def read_pools(
+    fleet: Fleet,
+    observed: Observed,
+    members: Sequence[Member] | None = None,
+    now: datetime | None = None,
+) -> dict[str, Pool]:
+    """Return the pool of each VM by VM name. The defaults are the members and the time of the observation."""
+    members = observed.owned if members is None else members
+    return assign_pools(fleet, members, now or observed.observed_at, awaiting_quarantine(observed))
+
+
+def assign_pools(
+    fleet: Fleet, members: Sequence[Member], now: datetime, leaving: Collection[str] = ()
+) -> dict[str, Pool]:
     """Return the pool of each VM by VM name. VMs that belong to no pool are missing."""
     by_name = {pool.name: pool for pool in fleet.pools}
     tagged = {one.name: by_name[tag] for one in members if (tag := one.pool or "") in by_name}
     # The usual case.
     if len(tagged) == len(members):
         return tagged
-    # Those that do not serve come last, so that none of them takes the place of one that does.
+    # Those that are leaving or do not serve come last, so that none of them takes the place of a useful one.
     others = sorted(
         (one for one in members if one.name not in tagged),
-        key=lambda one: (serves(one.instance, now) is Answer.NO, one.name),
+        key=lambda vm: (vm.name in leaving, serves(vm.instance, now) is Answer.NO, vm.name),
     )
     originals = _originals([one for one in members if _is_active(one, now)])
     assignment = _Assignment(fleet, tagged, members, now, additional=originals)

@@ -66,6 +66,13 @@ def members_in(observed: Observed, name: str) -> tuple[Member, ...]:
     return tuple(vm for vm in _candidates(observed) if _key(vm) in keys) if keys else ()
 
 
+def awaiting_quarantine(observed: Observed) -> set[str]:
+    """Return the names of the members whose quarantine was requested."""
+    entries = _by_serial(read_list(observed, QUARANTINE), QUARANTINE_ENTRY)
+    keys = {key for key, entry in entries.items() if entry["sign"] == "?"}
+    return {vm.name for vm in _candidates(observed) if _key(vm) in keys} if keys else set()
+
+
 def is_listed(observed: Observed, member: Member) -> bool:
     """Whether a list has an entry with the serial number of a VM."""
     return any(

@@ -27,7 +27,7 @@ from controller.core.model.availability import LEAVING, classify
 from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import Removal
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import read_open_serials
 from controller.core.model.tags import APPROVED, REPLACES, SCALED_IN, SUBSTITUTE_FOR, parse_time
@@ -301,7 +301,7 @@ def _count_replaced(fleet: Fleet, observed: Observed, now: datetime) -> int:
 def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:
     """Count the VMs of removed pools, and those of other pools that are protected until a person changes something."""
     active = _active(fleet, observed, now)
-    pools = assign_pools(fleet, observed.owned, now)
+    pools = read_pools(fleet, observed, now=now)
     in_pools = [one.name for one in active if fleet.absent or one.name in pools]
     serials = read_open_serials(fleet, observed)
     unlocked = frozenset(map(str.lower, unwanted_locks(fleet, observed, now)))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Phase, classify, is_surely_off
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import Reason
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def missing_by_pool(fleet: Fleet, observed: Observed, deleted: Collection[str]) 
 
     Failed and evicted VMs that are certainly off do not count, so their replacements do not wait.
     """
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     present = Counter(
         pools[member.name].name
         for member in observed.owned

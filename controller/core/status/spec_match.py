@@ -26,7 +26,7 @@ from controller.core.model.conditions import ROLLED_BACK
 from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phrases import counted, some
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
 from controller.core.protection.disruption_blockers import LASTING
@@ -122,7 +122,7 @@ class Running:
 
 def running_vms(fleet: Fleet, observed: Observed, plan: Plan) -> Running:
     """Find the managed VMs that run."""
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     # After a loss of the tags, the hooks of this pass may have ended the doubt already.
     cleared = observed.maybe_drained - {work.instance for work in plan.disruptions}
     out, not_available = out_of_service(observed) - cleared, plan.not_available

@@ -11,7 +11,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from controller.core.lifecycle import extensions
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.snapshots import read_snapshot
 from controller.core.rollout import versions
 from controller.core.scaling import batches
@@ -88,7 +88,7 @@ async def _install(work: ExecutionContext, step: Install, members: Mapping[str, 
         return not_sent(
             Verb.OPERATE, step.instance, f"{step.instance} no longer exists or is no longer managed"
         )
-    pools = assign_pools(work.fleet, work.observed.managed, work.observed.observed_at)
+    pools = read_pools(work.fleet, work.observed, work.observed.managed)
     pool = pools.get(member.name)
     if pool is None:
         return not_sent(Verb.OPERATE, step.instance, f"the pool of {step.instance} was removed")

@@ -10,7 +10,7 @@ from controller.core.disruption.disruption_records import out_of_service
 from controller.core.lifecycle import drift, extensions
 from controller.core.model.availability import LEAVING, Phase, classify, depends_on_unknown_power
 from controller.core.model.disruptions import Stage
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.reasons import Reason
 from controller.core.rollout import adopted
 from controller.core.rollout.members import is_updated
@@ -148,7 +148,7 @@ def instances_of(
     """Return the facts of all VMs of a scale set by name, including unmanaged ones."""
     fleet, observed = observed_fleet.fleet, observed_fleet.observed
     blockers, out = observed_fleet.blockers().by_name, out_of_service(observed)
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     warm, kept = ({one.name for one in some} for some in (observed.warm, observed.quarantined))
     not_available = plan.not_available if plan else {}
     ready = {one.name for one in running_vms(fleet, observed, plan).certain} if plan else ()
@@ -215,7 +215,7 @@ def totals_of(observed_fleet: ObservedFleet) -> InstanceTotals:
     """
     observed = observed_fleet.observed
     now, apart = observed.observed_at, {one.name for one in observed.warm + observed.quarantined}
-    pools = assign_pools(observed_fleet.fleet, observed.owned, now)
+    pools = read_pools(observed_fleet.fleet, observed)
     phases = {one.name: classify(one.instance, now) for one in observed.owned}
     counted = [
         one for one in observed.owned if one.name not in apart and phases[one.name] not in LEAVING
@@ -233,7 +233,7 @@ def totals_of(observed_fleet: ObservedFleet) -> InstanceTotals:
 def drift_of(observed_fleet: ObservedFleet, plan: Plan, name: str) -> tuple[FieldDrift, ...]:
     """Return the fields in which a VM differs from its template; for an adopted one, all that a rollout would look at."""
     fleet, observed = observed_fleet.fleet, observed_fleet.observed
-    pools = assign_pools(fleet, observed.owned, observed.observed_at)
+    pools = read_pools(fleet, observed)
     for member in observed.owned:
         if member.name.lower() == name.lower() and member.adopted and member.name in pools:
             return drift.of_adopted(fleet, pools[member.name], member)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Phase
 from controller.core.model.disruptions import Stage
-from controller.core.model.pools import assign_pools
+from controller.core.model.pools import read_pools
 from controller.core.model.serials import serial_of
 from controller.core.model.suggestions import suggest
 from controller.core.rollout.rollout_notes import after_rollback, describe, describe_end
@@ -240,7 +240,7 @@ def _kinds(
     seen: ObservedFleet, plan: Plan, rollout: PoolRollout, accepted: frozenset[str]
 ) -> Iterator[tuple[str, Kind]]:
     """Yield the kind of each VM of a pool."""
-    pools = assign_pools(seen.fleet, seen.observed.owned, seen.observed.observed_at)
+    pools = read_pools(seen.fleet, seen.observed)
     outdated = set(plan.rolling)
     deleted = accepted & set(plan.victims)
     for step in plan.creates:

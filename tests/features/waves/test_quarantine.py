@@ -366,3 +366,19 @@ def test_quarantine_counts_in_a_pool_removal() -> None:
     web.approve()
     web.run(12)
     assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+@pytest.mark.parametrize("number", [2, 3, 4])
+def test_quarantine_takes_no_free_place(number: int) -> None:
+    """If two of three VMs of a removed pool can join another, the one that awaits its quarantine is left, and none is deleted."""
+    web = RunningFleet(**pools(a=1, b=3), update={"maxSurge": 3})
+    request_quarantine(web, vm(number), hours=48)
+    web.lock(vm(number), LockLevel.READ_ONLY)
+    web.run(3)
+    web.edit(**pools(a=3))
+    web.run(2)
+    web.region.world.own_locks.clear()
+    web.approve()
+    web.converge()
+    assert [member.name for member in web.last.observed.quarantined] == [vm(number)]
+    assert web.sent("create", "delete") == []
