@@ -8,7 +8,7 @@ WORKDIR /src
 COPY requirements.lock ./
 RUN python -m venv /opt/evenkeel \
  && /opt/evenkeel/bin/pip install --no-cache-dir --disable-pip-version-check --no-compile \
-      --require-hashes -r requirements.lock
+      --no-deps --require-hashes -r requirements.lock
 COPY pyproject.toml README.md LICENSE ./
 COPY controller controller
 COPY providers providers

@@ -36,13 +36,13 @@ $(RUNTIME_STAMP): requirements.lock pyproject.toml
 	  || { echo "evenkeel needs Python 3.11 or newer; try: make PYTHON=python3.12" >&2; exit 1; }
 	@test -x $(BIN)/python || "$(PYTHON)" -m venv $(VENV)
 	@echo "installing evenkeel's packages into $(VENV) ..."
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $@
 
 $(STAMP): $(RUNTIME_STAMP) requirements-dev.lock
 	@echo "installing development tools into $(VENV) ..."
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements-dev.lock
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements-dev.lock
 	@touch $@
 
 demo: $(RUNTIME_STAMP) ## create and scale fleets in a simulated region; needs no Azure account
@@ -163,7 +163,7 @@ daemon-proof: $(RUNTIME_STAMP)
 fuzz:
 	@test -x $(FUZZ_VENV)/bin/python || { echo "installing evenkeel's packages and atheris into $(FUZZ_VENV) ..." \
 	  && $(PYTHON) -m venv $(FUZZ_VENV) \
-	  && $(FUZZ_VENV)/bin/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements.lock \
+	  && $(FUZZ_VENV)/bin/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements.lock \
 	  && { $(FUZZ_VENV)/bin/python -m pip install --quiet --disable-pip-version-check --only-binary :all: 'atheris>=3,<4' \
 	       || echo "atheris is not available for this machine: fuzzing without coverage guidance" >&2; }; }
 	@$(FUZZ_VENV)/bin/python -m tests.harness.fuzz.run --runs $(RUNS)

@@ -348,6 +348,13 @@ def test_declared_packages_are_known() -> None:
     assert {names.get(name, name) for name in declared} == set(OUTSIDE) - {"pytest"}
 
 
+def test_lock_files_are_installed_as_they_are() -> None:
+    """No installation of a lock file resolves dependencies, because pip 23.2 then ignores the pin of a package with an extra."""
+    for name in ("Makefile", "Dockerfile", "deploy/github/install.sh", "docs/guides/deploy.md"):
+        text = (ROOT / name).read_text(encoding="utf-8")
+        assert set(re.findall(r"(\S+) +--require-hashes", text)) == {"--no-deps"}, name
+
+
 def test_sdist_has_what_tests_read() -> None:
     """The source distribution includes each package, and each file or folder in the root that a test names."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
