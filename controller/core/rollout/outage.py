@@ -5,6 +5,7 @@ VMs with a template that is not proven are no such sign: their template may be t
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
@@ -21,13 +22,13 @@ from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
 
 OUTAGE_PERCENT = 20
+_TOGETHER = timedelta(minutes=5)
 _DOWN = frozenset({Phase.UNHEALTHY, Phase.FAILED, Phase.STOPPED})
 
 
@@ -96,13 +97,23 @@ def affects_old_vms(context: PlanningContext, pool: Pool) -> bool:
 
 
 def _has_outage(context: PlanningContext, group: Sequence[Member]) -> bool:
-    old = {vm.name for vm in group} - _unproven(context)
+    unproven = _unproven(context)
+    old = {vm.name for vm in group} - unproven
     down = [vm for vm in old_vms_down(context) if vm.name in old]
-    if not any(context.health[name] is Answer.YES for name in old):
-        return 100 * len(down) > OUTAGE_PERCENT * len(old)
-    # Beside VMs that serve, a single one has a problem of its own. A stopped one stays off when an outage is over.
-    broken = sum(classify(vm.instance, context.now) is not Phase.STOPPED for vm in down)
-    return broken > 1 and 100 * broken > OUTAGE_PERCENT * len(old)
+    proven = (vm for vm in context.by_phase.active if vm.name not in unproven)
+    if any(context.health[vm.name] is Answer.YES for vm in proven):
+        # Stopped VMs stay off when an outage is over, so they do not count while others serve.
+        old = {name for name in old if context.availability[name].phase is not Phase.STOPPED}
+        down = [vm for vm in down if vm.name in old]
+        if len(down) == 1 and not _failed_with_new_vm(context, down[0], group):
+            return False
+    return 100 * len(down) > OUTAGE_PERCENT * len(old)
+
+
+def _failed_with_new_vm(context: PlanningContext, old: Member, group: Sequence[Member]) -> bool:
+    """Whether an old VM went down at about the same time as a new one. Otherwise it has a problem of its own."""
+    new = (vm for vm in _down(context) if vm.name in _unproven(context) and vm in group)
+    return any(abs(context.since(vm) - context.since(old)) <= _TOGETHER for vm in new)
 
 
 @once_per_context

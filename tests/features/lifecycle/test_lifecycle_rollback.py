@@ -19,7 +19,16 @@ from providers.simulated.world.scenario import (
     TemplateOutcome,
 )
 from tests.harness.fakes.emulated_azure import EmulatedCloud
-from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, template, vm
+from tests.harness.running_fleet import (
+    DISRUPTIVE,
+    NEW,
+    OLD,
+    RunningFleet,
+    pools,
+    quick,
+    template,
+    vm,
+)
 
 if TYPE_CHECKING:
     from controller.spec.values import PoolVersion
@@ -480,3 +489,36 @@ def test_one_unhealthy_vm_is_no_outage() -> None:
     web.edit(NEW)
     web.until(lambda: web.rollout.state == "RolledBack")
     assert {vm(1), vm(3)} <= web.serving
+
+
+def test_stopped_pool_is_no_outage() -> None:
+    """A bad image is rolled back although the only old VM of its pool is stopped, while those of another pool serve."""
+    web = RunningFleet(**pools(a=1, b=3), update=quick(), repair={"actions": ["Replace"]})
+    web.by_hand(vm(1), PowerOperation.POWER_OFF)
+    web.run(30)
+    web.missing = 1
+    web.region.add(BAD)
+    web.edit(pools=pools(NEW, a=2)["pools"] + pools(b=3)["pools"])
+    web.until(lambda: web.rollout.state == "RolledBack", 240)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "new", "stopped", "down"),
+    [(6, 4, [], [0, 2, 3]), (12, 2, [0, 1, 2, 3], [8, 9, 10, 11])],
+)
+def test_outage_of_few_old_vms(
+    replicas: int, new: int, stopped: list[int], down: list[int]
+) -> None:
+    """New VMs that fail together with one of the last two old ones, or a third of those that run, cause no rollback."""
+    steps = [{"members": new, "bakeMinutes": 60}]
+    web = RunningFleet(replicas=replicas, update=quick(maxSurge=2, steps=steps))
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("delete")) == new)
+    web.run(3)
+    web.missing, names = replicas, sorted(web.vms)
+    for index in stopped:
+        web.by_hand(names[index], PowerOperation.POWER_OFF)
+    for index in down:
+        web.region.make_unhealthy(names[index], seconds=1800)
+    web.run(60)
+    assert "RolledBack" not in web.states
