@@ -161,10 +161,12 @@ def _undeletable(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
         if name in blocked or blocker.reason in _NOTED_ELSEWHERE:
             continue
         kept.setdefault(_protection(blocker.reason, blocker.detail), []).append(name)
+    # A scale-in may have chosen other VMs in their place.
+    scales_in = any(proposal.reason is Reason.SCALE_IN for proposal in draft.admitted.values())
     for words, names in kept.items():
         is_one = len(names) == 1
-        effect = "it does not affect this plan" if is_one else "they do not affect this plan"
-        yield f"{some(names)} {'is' if is_one else 'are'} {words}; {effect}"
+        effect = "; it does not affect this plan" if is_one else "; they do not affect this plan"
+        yield f"{some(names)} {'is' if is_one else 'are'} {words}{'' if scales_in else effect}"
 
 
 def _protection(reason: Prevented, detail: str) -> str:

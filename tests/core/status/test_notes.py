@@ -323,3 +323,13 @@ def test_deleted_names_are_not_noted() -> None:
     fleet = a_fleet(1, scale_in=ScaleIn(remove=("web-000077",)))
     made = plan(fleet, observed([a_member(1)], serials=Serials(78, 78)), Memory(), NOW)
     assert (made.steps, made.blocked, made.notes) == ((), (), ())
+
+
+def test_protection_beside_a_scale_in() -> None:
+    """A protected VM that a scale-in passes over is not said to have no effect on the plan."""
+    fleet = a_fleet(2, holds={"web-000003": Hold("ops", "a backup runs")})
+    made = plan(fleet, observed(members_in({"1": 3})), Memory(), NOW)
+    assert "web-000003" not in made.victims
+    assert [note for note in made.notes if "web-000003" in note] == [
+        "web-000003 is held by ops: a backup runs"
+    ]

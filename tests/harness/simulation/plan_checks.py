@@ -262,10 +262,11 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
         if not _is_substitute(observed, plan, one)
         if is_shrinking or one.name not in given_up
     ]
+    holds = fleet.holds.items() if fleet else ()
     kept = {
         *(one.instance for one in plan.blocked),
         *plan.replacing,
-        *(fleet.holds if fleet else ()),
+        *(name for name, hold in holds if hold.until is None or hold.until > observed.observed_at),
     }
     # A failed VM that goes into quarantine leaves its pool with this plan, too.
     entries = read_entries(observed, dict(plan.records))
