@@ -77,7 +77,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     # No move restores ``baseRegular``, so a drained VM of that base still waits for the scale-in.
     may_go_first = is_kept_drained(context, member) and not _is_needed_for_base(context, member)
     if context.health[member.name] is not Answer.YES or may_go_first:
-        found = _weakened_by_helper(context, member)
+        found = _weakened_by_helper(context, member) or _without_surge(context, member, reason)
         # No scale-in will come first: the floor keeps the VMs that serve while this one may not.
         if found or _surplus(context, context.pools[member.name]):
             return found or _lacks_move(context, member)
@@ -87,6 +87,16 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+
+
+def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
+    """Return that a VM in doubt needs a successor of its own, and those of others have the surge. A mark would end their work."""
+    pool = context.pools[member.name]
+    used = len(context.members_of(pool, _successors(context).values()))
+    is_used_up = used >= budget_of(context.fleet, pool).surge
+    if not (is_used_up and kept_promises.has_promise(context.fleet)):
+        return None
+    return _borrowed_place(context, member, reason)
 
 
 def _has_protected_helper(context: PlanningContext, member: Member) -> bool:

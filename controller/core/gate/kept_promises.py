@@ -118,7 +118,7 @@ def for_scale_in_of(
     Helpers that take the places of the ``replaced`` VMs stay.
     """
     fleet = context.fleet
-    if not _has_promise(fleet):
+    if not has_promise(fleet):
         return None
     # A domain that has failed is the loss that the promise was made for.
     failing = outage.failing_domains(context)
@@ -166,7 +166,8 @@ def find_helpers(context: PlanningContext, vms: Sequence[Member]) -> set[str]:
     return found
 
 
-def _has_promise(fleet: Fleet) -> bool:
+def has_promise(fleet: Fleet) -> bool:
+    """Whether a quorum or ``spare: Zone`` depends on where VMs are. Slots keep their places anyway."""
     is_asked = fleet.quorum or any(pool.spare_in_force for pool in fleet.pools)
     return bool(is_asked) and not fleet.identity
 
@@ -322,7 +323,7 @@ def earlier_sizes(
     """
     fleet, by_phase = context.fleet, context.by_phase
     stored, found = _stored_sizes(context), Counter[str]()
-    if not _has_promise(fleet):
+    if not has_promise(fleet):
         return found
     if not (stored or deleted or vacated or find_doubles(context, by_phase.active)):
         return found

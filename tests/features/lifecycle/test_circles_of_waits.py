@@ -1045,3 +1045,15 @@ def test_held_successor_ends_the_replacement(promise: dict[str, Any]) -> None:
     web.settle("Done")
     assert (web.images, set(web.zones.values())) == ({NEW: 3}, {1})
     assert len(web.sent("create")) == 3
+
+
+def test_silent_voter_lets_a_replacement_end() -> None:
+    """A silent voter that its zone needs waits for the only additional VM, instead of ending the replacement that has it."""
+    web = RunningFleet(update=quick(maxSurge=1, steps=[]), quorum={})
+    web.missing = 1
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.converge()
+    assert web.names("delete") == [vm(1), vm(2), vm(3)]
+    assert (web.images, web.zones) == ({NEW: 3}, {"1": 1, "2": 1, "3": 1})

@@ -208,6 +208,7 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     if by_person or not has_substitute:
         return min(limits.wanted, max(1, limits.wanted - max(1, limits.missing)))
     # VMs that are missing for good use up ``maxUnavailable``.
+    excused |= _waiting_for_its_surge(one) if actions == {Action.REPLACE} else set()
     for_good = len(excused) + _lacking_elsewhere(one, pool)
     least = limits.wanted - max(limits.missing, for_good + _early(truth, one))
     # A restart without a substitute in the same pass has a lower floor, whichever of the two requests is sent first.
@@ -269,6 +270,26 @@ def _is_substitute(moment: Moment, name: str) -> bool:
     predecessor = moment.vms[name].tags.get(tags.REPLACES, "") if name in moment.vms else ""
     record = moment.disruption_records.get(predecessor)
     return bool(record and record.action is Action.REPLACE and record.reason in REPLACED)
+
+
+def _waiting_for_its_surge(one: Disruption) -> set[str]:
+    """Return the degraded, outdated VMs of the pool that can get no successor, because that of this VM serves and uses the last surge.
+
+    They may work, so they are not deleted first. If this VM waited for them too, neither work would end.
+    """
+    limits, moment = limits_of(one.fleet, one.pool), one.moments[-1]
+    own = {name: vm for name, vm in moment.members.items() if pool_of(one.fleet, vm) is one.pool}
+    has_successor = any(
+        own[name].tags.get(tags.REPLACES) == one.vm.name for name in own.keys() & moment.serving
+    )
+    if limits.missing or not has_successor or len(own) < limits.wanted + limits.surge:
+        return set()
+    return {
+        name
+        for name, vm in own.items()
+        if vm.life.phase is Phase.DEGRADED and name not in moment.serving
+        if one.fleet.update.rolling and version_of(vm) != version_in(one.pool)
+    }
 
 
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
