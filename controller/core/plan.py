@@ -22,6 +22,7 @@ from controller.core.context.planning_context import build_context
 from controller.core.cost import affordable
 from controller.core.cost import planning as cost
 from controller.core.disruption import (
+    closed_vms,
     marking,
     operations,
     promised_places,
@@ -169,7 +170,7 @@ def observe_context(
         observed = versions.with_versions(
             observed, versions.with_those_of_spec(fleet, observed.versions)
         )
-    observed = extensions.as_owned_by(fleet, observed)
+    observed = closed_vms.as_before_drains(extensions.as_owned_by(fleet, observed), memory, now)
     context = serving.with_serving(build_context(fleet, observed, memory, now, SCALE_IN_RULES))
     if fleet.grows_after_zone_loss and not fleet.absent and (lost := find_lost(context)):
         context = replace(context, lost=lost)

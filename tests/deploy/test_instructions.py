@@ -48,7 +48,13 @@ def test_systemd(system: BareSystem, azure: str) -> None:
     install, start = blocks(PAGE, "systemd")
     system.run(install)
     installed = [call for call in system.calls if call[0] == "pip"]
-    assert installed[0][1:] == ["install", "--no-deps", "--require-hashes", "-r", "requirements.lock"]
+    assert installed[0][1:] == [
+        "install",
+        "--no-deps",
+        "--require-hashes",
+        "-r",
+        "requirements.lock",
+    ]
     assert "--no-deps" in installed[1]
     etc = system.root / "etc"
     assert (etc / "evenkeel" / "evenkeel.env").stat().st_mode & 0o077 == 0

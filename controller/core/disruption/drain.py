@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of, unconfirmed_traffic
-from controller.core.disruption import drain_hooks
+from controller.core.disruption import closed_vms, drain_hooks
 from controller.core.disruption.hung import earliest_request, failed_before_drain, hung_vms
 from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
@@ -245,7 +245,12 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
             continue
         if waits := hook_answers.cancel_wait(context.fleet, call, answer, since):
             return DrainState(waits, calls=calls)
-    return _allowing_traffic(context, member)
+    state = _allowing_traffic(context, member)
+    if state.waits or not member.is_closed:
+        return state
+    until = closed_vms.reopens_by(context.observed, context.memory, member, context.now)
+    waits = Blocked(Prevented.IN_PROGRESS, "it must pass its health probe again", until=until)
+    return DrainState(waits, calls=calls)
 
 
 def _allowing_traffic(context: PlanningContext, member: Member) -> DrainState:

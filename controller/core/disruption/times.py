@@ -7,7 +7,6 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.hook_answers import last_answer
-from controller.core.context.memory_updates import hooks_act_since
 from controller.core.disruption import (
     causes,
     drain,
@@ -18,6 +17,7 @@ from controller.core.disruption import (
     rebalance,
 )
 from controller.core.disruption.candidate import begun, present_records
+from controller.core.disruption.closed_vms import hooks_act_since
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
@@ -51,7 +51,7 @@ def new_tag_value(
     """Return the value of ``evenkeel-disruptions`` after a plan has marked these VMs, and has left these records."""
     before = read_pace(context.observed)
     pace = replace(
-        _with_down_times(context, before),
+        _with_down_times(context, before, records),
         recovered=tuple(sorted(outage.recoveries(context).items())),
         unknown=_unknown(context, dict(before.unknown)),
         refused_at=_refused_at(context, before.refused_at),
@@ -130,7 +130,9 @@ def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]
     return sum(reasons.get(key) is not Reason.EVICTION_NOTICE for key in ended)
 
 
-def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
+def _with_down_times(
+    context: PlanningContext, before: Pace, records: Sequence[DisruptionRecord]
+) -> Pace:
     """Record since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     has_work = context.disruption_records or causes.all_candidates(context)
@@ -143,12 +145,19 @@ def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
     keeps_stored = needs_times and bool(before.not_serving or before.unhealthy)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
     failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()
-    if not (records_all or keeps_stored or failing_zones):
+    # Without its time, the next process would take a VM that failed before its drain for one that a hook has closed.
+    drained = {one.key for one in records if one.drained_at} if drain_hooks.of_spec(context) else ()
+    if not (records_all or keeps_stored or failing_zones or drained):
         return replace(before, not_serving=(), unhealthy=())
     times: list[tuple[datetime, int, bool]] = []
     for member in _down_members(context):
         stored = before.down_since(member, context.now)
-        if records_all or stored or member.instance.zone in failing_zones:
+        if (
+            records_all
+            or stored
+            or member.instance.zone in failing_zones
+            or key_of(member) in drained
+        ):
             since = stored or tag_values.next_minute(context.since(member))
             is_degraded = is_also_degraded(member.instance, context.now)
             times.append((since, number_of(member), is_degraded))

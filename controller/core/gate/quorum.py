@@ -132,7 +132,7 @@ def _is_restarting(context: PlanningContext, member: Member) -> bool:
 def _drained(context: PlanningContext, voters: Sequence[Member]) -> dict[str, Answer]:
     records = context.disruption_records
     return {
-        one.name: context.health[one.name]
+        one.name: Answer.UNKNOWN if one.is_closed else context.health[one.name]
         for one in voters
         if one.name in records and records[one.name].has_no_traffic
         if context.serving[one.name] is Answer.NO and context.health[one.name] is not Answer.NO

@@ -59,7 +59,7 @@ class Member:
     found only by reading it by name, because the list did not contain it yet. ``fingerprint`` identifies the
     template of the VM; None is unknown and counts as up to date. ``set_up``: it has had all extensions of its template.
     ``is_new``: it is young, and the scale set records that it has not. ``template`` is the one with its fingerprint, if that is
-    among the stored ones.
+    among the stored ones. ``is_closed``: it fails its probe only since its drain hooks were called, and is taken as healthy.
     """
 
     instance: Instance
@@ -72,6 +72,7 @@ class Member:
     set_up: bool = False
     template: Template | None = field(default=None, repr=False, compare=False)
     is_new: bool = False
+    is_closed: bool = False
     name: str = field(init=False, repr=False, compare=False)
     """The name of the VM, which is also its instance ID. It is no property, because a plan reads it a hundred times."""
     is_normal: bool = field(init=False, repr=False, compare=False)

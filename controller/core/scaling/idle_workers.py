@@ -131,7 +131,7 @@ def _is_broken(
     series = context.observed.jobs
     is_lost = series is not None and not series.problem and member.name not in series.members
     is_lost_for_long = is_lost and _is_late(context, record, found)
-    if context.health[member.name] is not Answer.NO:
+    if context.health[member.name] is not Answer.NO and not member.is_closed:
         # A failed creation alone does not show that a VM has no job. A metric that has lost all VMs shows nothing.
         is_alone = is_lost_for_long and series is not None and bool(series.members)
         return is_alone and is_degraded_since_creation(member.instance, context.now)

@@ -163,9 +163,10 @@ def test_vm_that_fails_while_it_is_closed() -> None:
     web.run(1)
     web.region.make_unhealthy(vm(1))
     web.run(4)
+    assert web.stalled == "DrainStuck"
     web.problem = "no answer"
     web.run(3)
-    assert (web.sent("delete"), web.stalled) == ([], "DrainStuck")
+    assert web.sent("delete") == []
     web.problem, web.jobs[vm(1)], web.given_up = "", None, {vm(1)}
     web.until(lambda: web.sent("delete"), minutes=10)
 

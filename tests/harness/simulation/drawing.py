@@ -34,6 +34,7 @@ _LASTING_SHARE = 0.4
 _UNDISTURBED_SHARE = 0.1
 _SAME_VM_SHARE = 0.3
 _PROTECTED_SHARE = 0.05
+_FAILED_PROBE_SHARE = 0.3
 _RATE_FACTOR = 3.0
 """Runs with events are short, so faults with a rate per hour come more often in them."""
 _NEEDS_APPROVAL = 16
@@ -193,6 +194,7 @@ def _draw_processes(rng: random.Random, seed: int, *, has_events: bool) -> Optio
         resync=120.0 if has_events else rng.choice([60.0, 60.0, 120.0, 300.0]),
         lease_seconds=rng.choice([45, 60]),
         hooks=rng.choice(list(Hooks)),
+        hooks_fail_probe=random.Random(f"failed probe {seed}").random() < _FAILED_PROBE_SHARE,
     )
 
 

@@ -246,7 +246,7 @@ class FaultyProvider(Middleware):
         self, ref: ScaleSetRef, seen: ScaleSetSnapshot, *, whole: bool
     ) -> ScaleSetSnapshot:
         world = self._world
-        seen = world.lasting.as_shown(ref, world.actors.rare.as_shown(seen))
+        seen = world.hooks.as_shown(world.lasting.as_shown(ref, world.actors.rare.as_shown(seen)))
         if world.occurs(Fault.LOCKS_HIDDEN):
             seen = replace(seen, locks=None)
         if not whole:

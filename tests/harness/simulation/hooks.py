@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
+from providers.base import Health
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault, Hooks
 from tests.harness.simulation.process import PROCESS
@@ -14,6 +16,7 @@ if TYPE_CHECKING:
 
     from controller.core.model.hooks import HookCall
     from controller.spec.values import Fleet
+    from providers.base import ScaleSetSnapshot
     from tests.harness.simulation.world import World
 
 _SLOW_SECONDS = 100.0
@@ -36,6 +39,18 @@ class SimulatedHooks:
     def is_closed(self, name: str) -> bool:
         """Whether a hook has closed a VM for new jobs."""
         return name in self._closed
+
+    def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
+        """Return an observation in which the drained VMs fail their probes, if the hooks of this run work like that."""
+        if not (self._world.options.hooks_fail_probe and self.drained):
+            return seen
+        shown = (
+            replace(vm, health=Health.UNHEALTHY)
+            if vm.name in self.drained and vm.health is Health.HEALTHY
+            else vm
+            for vm in seen.instances
+        )
+        return replace(seen, instances=tuple(shown))
 
     def forget(self, name: str) -> None:
         """Undo what hooks have done to the VM of this name."""

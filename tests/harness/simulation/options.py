@@ -280,6 +280,7 @@ class Options:
         closed: From and until which minute of the run ``update.windows`` is closed, on each day.
         pace: Least seconds between two passes of a daemon, unless a spec is edited; 0: as the daemon decides.
         same_vm: An event for a single VM hits that of the previous one, as long as it runs.
+        hooks_fail_probe: A VM is reported as unhealthy from the call of its drain hook until ``Cancel`` is done.
     """
 
     seed: int
@@ -305,6 +306,7 @@ class Options:
     hooks: Hooks = Hooks.DONE
     pace: float = 0.0
     same_vm: bool = False
+    hooks_fail_probe: bool = False
 
     def is_closed(self, seconds: float) -> bool:
         """Whether the windows are closed at this time of the run."""

@@ -33,6 +33,7 @@ _FEWEST: tuple[tuple[str, tuple[Any, ...]], ...] = (
     ("deletion", (DeletionMode.BATCH,)),
     ("resync", (60.0,)),
     ("revert_specs", (False,)),
+    ("hooks_fail_probe", (False,)),
 )
 """Smaller values of each option, the smallest first."""
 

@@ -1,0 +1,169 @@
+"""A drain hook makes the health probe of its VM fail until a minute after ``Cancel``, like the maintenance mode of Consul."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.spec.values import Action
+from providers.simulated.world.scenario import HealthFault
+from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
+from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.thorough import one_in
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+pytestmark = pytest.mark.slow
+
+
+class ClosingFleet(Web):
+    """A fleet whose drains last until their timeout. With ``fails_probe`` off, the hook leaves the probe alone."""
+
+    def __init__(self, *, fails_probe: bool = True, **spec: Any) -> None:
+        self.cancel = HookResult.DONE
+        self._fails_probe = fails_probe
+        self._closed: dict[str, HealthFault] = {}
+        drain = {"hooks": ["close"], "timeoutMinutes": 8}
+        super().__init__({"close": self._hook}, drain=drain, **spec)
+        self.missing = self.spec["replicas"]
+
+    def _hook(self, call: HookCall) -> HookResult:
+        now = self.region.clock.elapsed
+        if call.phase is HookPhase.DRAIN:
+            if self._fails_probe and call.member not in self._closed:
+                self._closed[call.member] = HealthFault(call.member, since=now + 10)
+                self.region.add(self._closed[call.member])
+            return HookResult.PENDING
+        if self.cancel is HookResult.DONE and (closing := self._closed.pop(call.member, None)):
+            others = (fault for fault in self.region.scenario.unhealthy if fault != closing)
+            self.scenario(unhealthy=(*others, replace(closing, until=now + 60)))
+        return self.cancel
+
+    def close_first_vm(self) -> None:
+        """Make passes until the first drain has had time to show in the probe."""
+        self.until(lambda: self.hooks.called)
+        self.run(3)
+
+    def from_cron(self, minutes: int) -> None:
+        """Make a pass with a new process every five minutes."""
+        self.stalls_of_single_passes(minutes // 5)
+
+
+def newest_vm_fails(web: ClosingFleet) -> None:
+    web.region.make_unhealthy(max(web.serving))
+
+
+def count_rises(web: ClosingFleet) -> None:
+    web.edit(replicas=web.spec["replicas"] + 1)
+
+
+WORK: dict[str, tuple[dict[str, Any], Callable[[ClosingFleet], None]]] = {
+    "replacement": ({}, lambda web: web.ask(vm(1))),
+    "voter": ({"quorum": {}}, lambda web: web.ask(vm(1))),
+    "repair": ({"repair": {}}, lambda web: web.ask(vm(1))),
+    "scale-in": ({"replicas": 4}, lambda web: web.edit(replicas=3)),
+    "large scale-in": ({"replicas": 6, "repair": {}}, lambda web: web.edit(replicas=3)),
+    "rollout": ({"update": quick()}, lambda web: web.edit(NEW)),
+    "no surge": ({"update": quick(maxSurge=0, maxUnavailable=1)}, lambda web: web.edit(NEW)),
+    "restart": ({}, lambda web: web.ask(vm(1), action=Action.RESTART)),
+}
+CASES = [
+    (work, event, go_on)
+    for go_on in ("run", "from_cron")
+    for event in (newest_vm_fails, count_rises)
+    for work in WORK
+]
+
+
+@pytest.mark.parametrize(("work", "event", "go_on"), one_in(3, CASES))
+def test_closing_changes_no_request(
+    work: str, event: Callable[[ClosingFleet], None], go_on: str
+) -> None:
+    """If a drained VM is needed again, a fleet sends the same requests whether or not the hook has made its probe fail."""
+    spec, begin = WORK[work]
+
+    def outcome(*, fails_probe: bool) -> object:
+        web = ClosingFleet(fails_probe=fails_probe, **spec)
+        begin(web)
+        web.close_first_vm()
+        event(web)
+        getattr(web, go_on)(30)
+        return [(request.kind, request.name) for request in web.requests], web.stalled
+
+    assert outcome(fails_probe=True) == outcome(fails_probe=False)
+
+
+def test_closed_vm_outlasts_its_successor() -> None:
+    """A closed VM serves again if its successor fails during the drain."""
+    web = ClosingFleet()
+    web.ask(vm(1))
+    web.close_first_vm()
+    web.region.make_unhealthy(vm(4))
+    web.run(30)
+    assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+def test_closed_vm_keeps_its_zone() -> None:
+    """A closed VM stays while its zone refuses a successor, and gets one there when it has room again."""
+    web = ClosingFleet(replicas=6, update=TWO_AT_ONCE, sizes=TWO_SIZES)
+    web.ask(vm(1))
+    web.close_first_vm()
+    web.ask(vm(4))
+    web.fill(web.vms[vm(4)].zone, minutes=40)
+    web.run(35)
+    assert (web.kinds(vm(4)), vm(4) in web.serving) == (["drain", "restore"], True)
+    web.converge()
+    assert web.zones == EVEN
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("cancel", [HookResult.DONE, HookResult.PENDING, HookResult.FAILED])
+def test_vm_that_dies_while_it_is_closed(cancel: HookResult, go_on: str) -> None:
+    """A VM that stays unhealthy after its drain was undone is repaired, whatever the hook answers."""
+    web = ClosingFleet(replicas=4, repair={"actions": ["Replace"], "graceMinutes": 5})
+    web.edit(replicas=3)
+    web.close_first_vm()
+    (closed,) = web.disruption_records
+    web.region.make_unhealthy(closed)
+    web.cancel = cancel
+    web.edit(replicas=4)
+    getattr(web, go_on)(70)
+    assert (web.names("delete"), len(web.serving)) == ([closed], 4)
+
+
+def test_failed_hook_keeps_a_closed_vm() -> None:
+    """With `onFailure: Wait`, a VM stays if its hook closes it and then fails."""
+    web = ClosingFleet(replicas=4)
+    web.edit(replicas=3, drain=web.spec["drain"] | {"onFailure": "Wait"})
+    web.close_first_vm()
+    web.hooks.scripts["close"] = HookResult.FAILED
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "DrainStuck")
+
+
+def test_closed_vm_proves_no_template() -> None:
+    """A new VM that fails during its drain passes no step of the rollout."""
+    web = ClosingFleet(update=quick(bake=9))
+    web.edit(NEW)
+    web.until(lambda: vm(4) in web.serving)
+    web.ask(vm(4), action=Action.DRAIN)
+    web.until(lambda: any(one.call.member == vm(4) for one in web.hooks.called))
+    web.region.make_unhealthy(vm(4))
+    web.run(30)
+    assert web.names("create") == [vm(4)]
+
+
+def test_new_process_knows_an_earlier_failure() -> None:
+    """A VM that was unhealthy before its drain waits for no hook, also if another process continues that drain."""
+    web = ClosingFleet(replicas=4)
+    web.region.make_unhealthy(vm(1))
+    web.run(3)
+    web.edit(replicas=3)
+    web.until(lambda: web.sent("drain"))
+    web.new_process()
+    web.run(4)
+    assert web.names("delete") == [vm(1)]
