@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption.budget import budget_of
+from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.disruption.hung import may_be_due_to_hook
 from controller.core.disruption.spot_notices import about_to_be_evicted
 from controller.core.disruption.work import is_kept_drained
@@ -92,11 +92,21 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
 def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return that a VM in doubt needs a successor of its own, and those of others have the surge. A mark would end their work."""
     pool = context.pools[member.name]
-    used = len(context.members_of(pool, _successors(context).values()))
-    is_used_up = used >= budget_of(context.fleet, pool).surge
+    successors = _successors(context).values()
+    is_used_up = (
+        len(context.members_of(pool, successors)) >= budget_of(context.fleet, pool).surge
+        or len(successors) >= fleet_budget(context.fleet).surge
+    )
     if not (is_used_up and kept_promises.has_promise(context.fleet)):
         return None
     return _borrowed_place(context, member, reason)
+
+
+def waits_for_serving_surge(context: PlanningContext, member: Member, reason: Reason) -> bool:
+    """Whether a VM in doubt waits for the surge, and a successor in its pool serves. That shows that the template works."""
+    own = context.members_of(context.pools[member.name], _successors(context).values())
+    works = any(context.health[vm.name] is Answer.YES for vm in own)
+    return works and _without_surge(context, member, reason) is not None
 
 
 def _has_protected_helper(context: PlanningContext, member: Member) -> bool:

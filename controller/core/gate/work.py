@@ -265,7 +265,12 @@ def _is_unproven(context: PlanningContext, member: Member, candidate: Candidate 
         and candidate.effect >= Effect.FORBIDS
         and not _is_only_delayed(candidate)
     )
-    return is_young and (is_substitute or not is_outdated_and_kept)
+    is_kept = is_outdated_and_kept or (
+        candidate
+        and candidate.action is Action.REPLACE
+        and promised_places.waits_for_serving_surge(context, member, candidate.reason)
+    )
+    return is_young and (is_substitute or not is_kept)
 
 
 def _is_only_delayed(candidate: Candidate) -> bool:

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 OUTAGE_PERCENT = 20
-_TOGETHER = timedelta(minutes=5)
+_LONGEST_OUTAGE_OF_ONE = timedelta(hours=1)
+"""A single VM that is down for longer, beside others that serve, has a problem of its own."""
 _DOWN = frozenset({Phase.UNHEALTHY, Phase.FAILED, Phase.STOPPED})
 
 
@@ -105,15 +106,10 @@ def _has_outage(context: PlanningContext, group: Sequence[Member]) -> bool:
         # Stopped VMs stay off when an outage is over, so they do not count while others serve.
         old = {name for name in old if context.availability[name].phase is not Phase.STOPPED}
         down = [vm for vm in down if vm.name in old]
-        if len(down) == 1 and not _failed_with_new_vm(context, down[0], group):
-            return False
+    is_alone = len(down) == 1 and any(context.health[name] is Answer.YES for name in old)
+    if is_alone and context.now >= context.since(down[0]) + _LONGEST_OUTAGE_OF_ONE:
+        return False
     return 100 * len(down) > OUTAGE_PERCENT * len(old)
-
-
-def _failed_with_new_vm(context: PlanningContext, old: Member, group: Sequence[Member]) -> bool:
-    """Whether an old VM went down at about the same time as a new one. Otherwise it has a problem of its own."""
-    new = (vm for vm in _down(context) if vm.name in _unproven(context) and vm in group)
-    return any(abs(context.since(vm) - context.since(old)) <= _TOGETHER for vm in new)
 
 
 @once_per_context

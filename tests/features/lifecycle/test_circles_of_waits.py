@@ -1047,13 +1047,35 @@ def test_held_successor_ends_the_replacement(promise: dict[str, Any]) -> None:
     assert len(web.sent("create")) == 3
 
 
-def test_silent_voter_lets_a_replacement_end() -> None:
+def silence_one_elsewhere(web: RunningFleet) -> None:
+    """Let a VM lose its health report once the first successor is created, in a zone without marked VMs."""
+    web.missing = 1
+    web.until(lambda: web.sent("create"))
+    zones = {web.vms[name].zone for name in web.disruption_records}
+    silent = min(name for name, found in web.vms.items() if found.zone not in zones)
+    set_health(web, silent, Health.UNKNOWN)
+
+
+@pytest.mark.parametrize("is_requested", [False, True])
+def test_silent_voter_lets_a_replacement_end(*, is_requested: bool) -> None:
     """A silent voter that its zone needs waits for the only additional VM, instead of ending the replacement that has it."""
     web = RunningFleet(update=quick(maxSurge=1, steps=[]), quorum={})
-    web.missing = 1
-    web.edit(NEW)
-    web.until(lambda: web.sent("create"))
-    set_health(web, vm(2), Health.UNKNOWN)
+    web.ask(*web.vms) if is_requested else web.edit(NEW)
+    silence_one_elsewhere(web)
     web.converge()
     assert web.names("delete") == [vm(1), vm(2), vm(3)]
-    assert (web.images, web.zones) == ({NEW: 3}, {"1": 1, "2": 1, "3": 1})
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_silent_vm_waits_for_a_shared_surge() -> None:
+    """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
+
+    class WithSpares(RunningFleet):
+        def ceiling(self) -> int:
+            return super().ceiling() + 2
+
+    web = WithSpares(spare="Zone", update=quick(maxSurge=2, steps=[]), **pools(a=2, b=2))
+    web.edit(**pools(NEW, a=2, b=2))
+    silence_one_elsewhere(web)
+    web.converge(240)
+    assert web.images == {NEW: 6}

@@ -479,16 +479,30 @@ def test_stopped_vms_are_no_outage(replicas: int, stopped: list[int]) -> None:
     assert serving <= web.serving
 
 
-def test_one_unhealthy_vm_is_no_outage() -> None:
-    """A bad image is rolled back although one of three old VMs is unhealthy and held."""
+@pytest.mark.parametrize("single_passes", [False, True])
+def test_one_unhealthy_vm_is_no_outage(*, single_passes: bool) -> None:
+    """A bad image is rolled back although one of three old VMs stays unhealthy and held."""
     web = RunningFleet(update=quick())
     web.hold(vm(2))
     web.region.make_unhealthy(vm(2))
     web.run(30)
     web.region.add(BAD)
     web.edit(NEW)
-    web.until(lambda: web.rollout.state == "RolledBack")
+    web.stalls_of_single_passes(24) if single_passes else web.run(120)
+    assert web.rollout.state == "RolledBack"
     assert {vm(1), vm(3)} <= web.serving
+
+
+def test_outage_of_one_pool() -> None:
+    """A good image is not rolled back while all old VMs of its pool are down, although another pool serves."""
+    web = RunningFleet(**pools(a=2, b=3), update=quick())
+    web.missing = 2
+    for serial in (1, 2, *range(6, 12)):
+        web.region.make_unhealthy(vm(serial), seconds=5400)
+    web.run(10)
+    web.edit(pools=pools(NEW, a=2)["pools"] + pools(b=3)["pools"])
+    web.run(150)
+    assert "RolledBack" not in web.states
 
 
 def test_stopped_pool_is_no_outage() -> None:

@@ -282,12 +282,17 @@ def _waiting_for_its_surge(one: Disruption) -> set[str]:
     has_successor = any(
         own[name].tags.get(tags.REPLACES) == one.vm.name for name in own.keys() & moment.serving
     )
-    if limits.missing or not has_successor or len(own) < limits.wanted + limits.surge:
+    has_promise = (one.fleet.quorum or one.pool.spare_in_force) and not one.fleet.identity
+    if limits.missing or not (has_promise and has_successor):
         return set()
+    if len(own) < limits.wanted + limits.surge:
+        return set()
+    replaced = {vm.tags.get(tags.REPLACES) for vm in own.values()}
     return {
         name
         for name, vm in own.items()
         if vm.life.phase is Phase.DEGRADED and name not in moment.serving
+        if name not in replaced and vm.zone != one.vm.zone
         if one.fleet.update.rolling and version_of(vm) != version_in(one.pool)
     }
 
