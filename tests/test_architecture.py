@@ -47,6 +47,7 @@ WITH_EFFECTS = {
 RECORDS_OF_GUARD = (
     "controller.core.autoscale.counts",
     "controller.core.cost.record",
+    "controller.core.disruption.closed_vms",
     "controller.core.rollout.versions",
 )
 """Record modules: they read a tag or compute a value, and decide nothing."""

@@ -170,7 +170,7 @@ def observe_context(
         observed = versions.with_versions(
             observed, versions.with_those_of_spec(fleet, observed.versions)
         )
-    observed = closed_vms.as_before_drains(extensions.as_owned_by(fleet, observed), memory, now)
+    observed = closed_vms.as_before_drains(extensions.as_owned_by(fleet, observed), now)
     context = serving.with_serving(build_context(fleet, observed, memory, now, SCALE_IN_RULES))
     if fleet.grows_after_zone_loss and not fleet.absent and (lost := find_lost(context)):
         context = replace(context, lost=lost)

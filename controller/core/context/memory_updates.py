@@ -8,13 +8,14 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
-from controller.core.disruption.closed_vms import find_closed, hooks_act_since
+from controller.core.disruption.closed_vms import find_closed
 from controller.core.disruption.disruption_records import is_busy, records_by_name
 from controller.core.disruption.pace import read_pace
 from controller.core.model import interventions, young_spot
 from controller.core.model.availability import AvailabilitySource, Phase, classify, is_off
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
+from controller.core.model.serials import number_of
 from controller.core.model.snapshots import set_up_vms
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
@@ -48,7 +49,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         for name, phase, since in memory.not_serving_since
         if not (phase is Phase.UNHEALTHY and (name in awaiting or since > hooked.get(name, since)))
     }
-    closed = find_closed(observed, memory, now)
+    closed = find_closed(observed, now)
     phases = (
         (vm.name, classify(vm.instance, now)) for vm in observed.abnormal if vm.name not in closed
     )
@@ -97,6 +98,22 @@ def after_handover(memory: Memory, now: datetime) -> Memory:
         lasting_wait=None,
         companions=companions,
     )
+
+
+def hooks_act_since(observed: Observed) -> dict[str, datetime]:
+    """Return since when a drain hook may make the probe of a VM fail, by name. The grace period of such a failure begins after the drain."""
+    records = records_by_name(observed)
+    if not records:
+        return {}
+    pace = read_pace(observed)
+    unaffected = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
+    # The recorded start is up to a minute too late.
+    return {
+        name: record.first_drained_at - timedelta(minutes=1)
+        for name, record in records.items()
+        if record.first_drained_at and not record.acted_at
+        if record.action is Action.DRAIN or (pace.drain_hooks and name not in unaffected)
+    }
 
 
 def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[str]:

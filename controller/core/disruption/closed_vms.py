@@ -1,6 +1,7 @@
 """A drain hook may close a VM by making its health probe fail. That says nothing about the VM, so it is judged as before its drain.
 
-Otherwise the floor would not keep it when it is needed again, and a few drains would look like an outage.
+Otherwise the floor would not keep it when it is needed again, and a few drains would look like an outage. It may also have died, so
+it proves no template, has no certain vote, and stands in for no other VM. ``evenkeel-disruptions`` lists the VMs that this can apply to.
 """
 
 from __future__ import annotations
@@ -12,25 +13,21 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.disruption.pace import read_pace
 from controller.core.model.availability import Phase, classify
-from controller.core.model.hooks import HookPhase
-from controller.core.model.reasons import REPAIRS, Reason
 from controller.core.model.serials import number_of
-from controller.spec.values import Action
 from providers.base import Health
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from controller.core.model.observed import Member, Memory, Observed
+    from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.model.observed import Member, Observed
 
-REOPENING_TIME = timedelta(minutes=10)
-"""How long a VM may go on failing its probe after ``Cancel``."""
-_OF_BROKEN_VMS = frozenset({*REPAIRS, Reason.FAILED})
+_REOPENING_TIME = timedelta(minutes=10)
 
 
-def as_before_drains(observed: Observed, memory: Memory, now: datetime) -> Observed:
+def as_before_drains(observed: Observed, now: datetime) -> Observed:
     """Return the observation with the closed VMs as healthy."""
-    closed = find_closed(observed, memory, now)
+    closed = find_closed(observed, now)
     if not closed:
         return observed
     members = tuple(
@@ -42,57 +39,27 @@ def as_before_drains(observed: Observed, memory: Memory, now: datetime) -> Obser
     return replace(observed, members=members)
 
 
-def find_closed(observed: Observed, memory: Memory, now: datetime) -> set[str]:
-    """Return the VMs that are unhealthy only since drain hooks may have acted, and whose drain is not undone yet."""
+def find_closed(observed: Observed, now: datetime) -> set[str]:
+    """Return the unhealthy VMs whose probe may fail only because of a drain hook."""
     unhealthy = [vm for vm in observed.abnormal if classify(vm.instance, now) is Phase.UNHEALTHY]
-    if not (unhealthy and read_pace(observed).drain_hooks):
-        return set()
-    return {vm.name for vm in unhealthy if _is_closed(observed, memory, vm, now)}
-
-
-def _is_closed(observed: Observed, memory: Memory, member: Member, now: datetime) -> bool:
-    record = records_by_name(observed).get(member.name)
-    if record is None or record.acted_at or record.reason in _OF_BROKEN_VMS:
-        return False
-    down_since = _down_since(observed, memory, member, now)
-    if record.restoring:
-        return down_since is None and now < reopens_by(observed, memory, member, now)
-    hooked = hooks_act_since(observed).get(member.name)
-    return hooked is not None and (down_since or now) > hooked
-
-
-def _down_since(
-    observed: Observed, memory: Memory, member: Member, now: datetime
-) -> datetime | None:
-    """Return since when a VM is known to be unhealthy. No such time is kept for a closed one."""
-    key = (member.name, Phase.UNHEALTHY)
-    remembered = (since for name, phase, since in memory.not_serving_since if (name, phase) == key)
-    stored = read_pace(observed).down_since(member, now)
-    return min(filter(None, (*remembered, stored)), default=None)
-
-
-def reopens_by(observed: Observed, memory: Memory, member: Member, now: datetime) -> datetime:
-    """Return when a VM whose drain is being undone has to pass its probe again."""
-    answered = (
-        answer.done_since or answer.not_done_since or answer.at
-        for answer in memory.hook_answers
-        if answer.call.member == member.name and answer.call.phase is HookPhase.CANCEL
-    )
-    stored = dict(read_pace(observed).cancelling).get(number_of(member))
-    return (stored or max(answered, default=now)) + REOPENING_TIME
-
-
-def hooks_act_since(observed: Observed) -> dict[str, datetime]:
-    """Return since when a drain hook may make the probe of a VM fail, by name. The grace period of such a failure begins after the drain."""
-    records = records_by_name(observed)
-    if not records:
-        return {}
-    pace = read_pace(observed)
-    unaffected = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
-    # The recorded start is up to a minute too late.
+    listed = dict(read_pace(observed).closing) if unhealthy else {}
+    records = records_by_name(observed) if listed else {}
     return {
-        name: record.first_drained_at - timedelta(minutes=1)
-        for name, record in records.items()
-        if record.first_drained_at and not record.acted_at
-        if record.action is Action.DRAIN or (pace.drain_hooks and name not in unaffected)
+        vm.name
+        for vm in unhealthy
+        if number_of(vm) in listed and can_close(records.get(vm.name))
+        if now < reopens_by(observed, vm, now)
     }
+
+
+def can_close(record: DisruptionRecord | None) -> bool:
+    """Whether a record has a drain that may be undone, or is being undone. After a restart, and for a person, the probe is what counts."""
+    return bool(
+        record and record.has_no_traffic and not (record.acted_at or record.is_drain_wanted)
+    )
+
+
+def reopens_by(observed: Observed, member: Member, now: datetime) -> datetime:
+    """Return when a closed VM has to pass its probe again. That time does not run before ``Cancel`` is done."""
+    cancelled_at = dict(read_pace(observed).closing).get(number_of(member))
+    return (cancelled_at or now) + _REOPENING_TIME

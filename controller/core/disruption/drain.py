@@ -248,9 +248,10 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
     state = _allowing_traffic(context, member)
     if state.waits or not member.is_closed:
         return state
-    until = closed_vms.reopens_by(context.observed, context.memory, member, context.now)
-    waits = Blocked(Prevented.IN_PROGRESS, "it must pass its health probe again", until=until)
-    return DrainState(waits, calls=calls)
+    until = closed_vms.reopens_by(context.observed, member, context.now)
+    return DrainState(
+        Blocked(Prevented.IN_PROGRESS, "it must pass its health probe again", until=until)
+    )
 
 
 def _allowing_traffic(context: PlanningContext, member: Member) -> DrainState:

@@ -10,6 +10,7 @@ ended in a period. Entries such as ``=41`` name VMs that served after their drai
 The entry ``>5d41aa`` names the process that has last recorded a restart or another request for a VM. Those with ``@`` are ``drain_hooks``.
 ``&`` says that the drains may have changed backend pools. Entries such as ``+41:hu2w1`` say when a drain was undone.
 Entries such as ``<41:hu2w1`` say since when a hook has not finished putting a VM back into service.
+Entries such as ``$41`` name VMs that may have served until their drain hooks were called; ``$41:hu2w1`` adds when ``Cancel`` was done.
 """
 
 from __future__ import annotations
@@ -46,6 +47,7 @@ _SENDER = re.compile(r">([0-9a-f]{6})")
 _HOOK = re.compile(r"@([A-Za-z0-9_-]{1,63}(?::[\w.,-]+)?)")
 _UNDRAINED = re.compile(rf"\+(\d{{1,8}}):({tag_values.TIME})")
 _CANCELLING = re.compile(rf"<(\d{{1,8}}):({tag_values.TIME})")
+_CLOSING = re.compile(rf"\$(\d{{1,8}})(?::({tag_values.TIME}))?")
 _REFUSAL = re.compile(rf"!({tag_values.TIME})")
 
 _Periods = tuple[tuple[datetime, int], ...]
@@ -70,6 +72,7 @@ class Pace:
         may_have_stopped_traffic: The backend pools could be read since the first of these VMs was drained.
         undrained: When VMs got their connections back, while ``late_stops`` watches them.
         cancelling: Since when hooks have not answered ``Cancel`` as done.
+        closing: The VMs whose probe a drain hook may make fail, each with the time at which ``Cancel`` was done.
     """
 
     periods: _Periods = ()
@@ -86,6 +89,7 @@ class Pace:
     may_have_stopped_traffic: bool = False
     undrained: tuple[tuple[int, datetime], ...] = ()
     cancelling: tuple[tuple[int, datetime], ...] = ()
+    closing: tuple[tuple[int, datetime | None], ...] = ()
 
     @property
     def count(self) -> int:
@@ -116,7 +120,12 @@ class Pace:
             for sign, stored in (("+", self.undrained), ("<", self.cancelling))
             for serial, since in stored
         )
-        return " ".join((*times, *closed, *streaks, *sender, *hooks, *traffic, *undone_drains))
+        closing = (
+            f"${serial}:{tag_values.format_time(since)}" if since else f"${serial}"
+            for serial, since in self.closing
+        )
+        drains = (*hooks, *traffic, *undone_drains, *closing)
+        return " ".join((*times, *closed, *streaks, *sender, *drains))
 
     def down_since(self, member: Member, now: datetime) -> datetime | None:
         """Return the recorded time since which a VM has been down."""
@@ -144,7 +153,7 @@ class Pace:
 def is_dispensable(value: str) -> bool:
     """Whether a value only has entries without which no work stops: unknown VMs, hung workers, streaks, the sender and drains."""
     return all(
-        entry.startswith(("~", "=", "#", ">", "@", "&", "+", "<")) for entry in value.split()
+        entry.startswith(("~", "=", "#", ">", "@", "&", "+", "<", "$")) for entry in value.split()
     )
 
 
@@ -183,10 +192,13 @@ def read_pace(observed: Observed) -> Pace:
     hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
     # In a fleet that was suspended meanwhile, a person is the more likely cause of a VM without connections.
     undrained = tuple((serial, since) for serial, since in undrained if now - since < _DAY)
-    times = (periods, refused_at, down, noticed, recovered, unknown)
-    return Pace(
-        *times, closed, streaks, unhealthy, sender, hooks, "&" in entries, undrained, cancelling
+    closing = tuple(
+        (int(entry[1]), tag_values.not_later(tag_values.parse_time(entry[2]), now))
+        for entry in filter(None, map(_CLOSING.fullmatch, entries))
     )
+    times = (periods, refused_at, down, noticed, recovered, unknown)
+    drains = (hooks, "&" in entries, undrained, cancelling, closing)
+    return Pace(*times, closed, streaks, unhealthy, sender, *drains)
 
 
 def sender_of(fleet: Fleet) -> str:

@@ -7,8 +7,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context.hook_answers import last_answer
+from controller.core.context.memory_updates import hooks_act_since
 from controller.core.disruption import (
     causes,
+    closed_vms,
     drain,
     drain_hooks,
     hung,
@@ -17,14 +19,13 @@ from controller.core.disruption import (
     rebalance,
 )
 from controller.core.disruption.candidate import begun, present_records
-from controller.core.disruption.closed_vms import hooks_act_since
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.disruption_records import key_of, read_records
 from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_of
 from controller.core.disruption.work import successors
 from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
-from controller.core.model.availability import UNHEALTHY_PHASES, Phase, is_also_degraded
+from controller.core.model.availability import UNHEALTHY_PHASES, Answer, Phase, is_also_degraded
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import number_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
@@ -51,7 +52,7 @@ def new_tag_value(
     """Return the value of ``evenkeel-disruptions`` after a plan has marked these VMs, and has left these records."""
     before = read_pace(context.observed)
     pace = replace(
-        _with_down_times(context, before, records),
+        _with_down_times(context, before),
         recovered=tuple(sorted(outage.recoveries(context).items())),
         unknown=_unknown(context, dict(before.unknown)),
         refused_at=_refused_at(context, before.refused_at),
@@ -62,6 +63,7 @@ def new_tag_value(
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
         undrained=late_stops.watched_after(context, records),
         cancelling=_cancelling(context, records, dict(before.cancelling)),
+        closing=tuple(_closing(context, records, dict(before.closing))),
     )
     if given_up := _moves_given_up(context, records):
         pace = pace.without_marked(given_up)
@@ -112,6 +114,8 @@ def fitting(pace: Pace) -> Pace:
         pace = replace(pace, cancelling=pace.cancelling[:-1])
     while pace.undrained and len(tag_values.split(pace.text)) > _MAX_PARTS:
         pace = replace(pace, undrained=pace.undrained[:-1])
+    while pace.closing and len(tag_values.split(pace.text)) > _MAX_PARTS:
+        pace = replace(pace, closing=pace.closing[:-1])
     while (pace.served_closed or pace.streaks) and len(tag_values.split(pace.text)) > _MAX_PARTS:
         streaks = pace.streaks if pace.served_closed else pace.streaks[:-1]
         pace = replace(pace, served_closed=pace.served_closed[:-1], streaks=streaks)
@@ -130,9 +134,7 @@ def _ended_notices(context: PlanningContext, records: Sequence[DisruptionRecord]
     return sum(reasons.get(key) is not Reason.EVICTION_NOTICE for key in ended)
 
 
-def _with_down_times(
-    context: PlanningContext, before: Pace, records: Sequence[DisruptionRecord]
-) -> Pace:
+def _with_down_times(context: PlanningContext, before: Pace) -> Pace:
     """Record since when VMs have not served, as far as the next process may need that."""
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     has_work = context.disruption_records or causes.all_candidates(context)
@@ -145,19 +147,12 @@ def _with_down_times(
     keeps_stored = needs_times and bool(before.not_serving or before.unhealthy)
     # A daemon records these too, so that a dry run or its successor creates the substitutes at the same time.
     failing_zones = outage.half_down(context) if context.fleet.grows_after_zone_loss else ()
-    # Without its time, the next process would take a VM that failed before its drain for one that a hook has closed.
-    drained = {one.key for one in records if one.drained_at} if drain_hooks.of_spec(context) else ()
-    if not (records_all or keeps_stored or failing_zones or drained):
+    if not (records_all or keeps_stored or failing_zones):
         return replace(before, not_serving=(), unhealthy=())
     times: list[tuple[datetime, int, bool]] = []
     for member in _down_members(context):
         stored = before.down_since(member, context.now)
-        if (
-            records_all
-            or stored
-            or member.instance.zone in failing_zones
-            or key_of(member) in drained
-        ):
+        if records_all or stored or member.instance.zone in failing_zones:
             since = stored or tag_values.next_minute(context.since(member))
             is_degraded = is_also_degraded(member.instance, context.now)
             times.append((since, number_of(member), is_degraded))
@@ -202,6 +197,28 @@ def _cancelling(
         if calls and (serial in stored or (was_asked and context.memory.is_first_pass)):
             times.append((stored.get(serial) or tag_values.next_minute(context.now), serial))
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+
+
+def _closing(
+    context: PlanningContext,
+    records: Sequence[DisruptionRecord],
+    stored: Mapping[int, datetime | None],
+) -> Iterator[tuple[int, datetime | None]]:
+    """Yield the VMs that were not down when their drain began, until they are seen to serve despite its hooks."""
+    drains = {record.key: record for record in records if closed_vms.can_close(record)}
+    for member in context.by_phase.live if drains else ():
+        record, serial = drains.get(key_of(member)), number_of(member)
+        if record is None or context.health[member.name] is Answer.NO:
+            continue
+        before = context.disruption_records.get(member.name)
+        if record.drained_at and not (before and before.drained_at):
+            yield from [(serial, None)] if drain_hooks.of_spec(context) else ()
+        elif serial not in stored or before is None:
+            continue
+        elif before.restoring and not drain.restoring(context, member).calls:
+            yield serial, stored[serial] or tag_values.next_minute(context.now)
+        elif not (before.drained_at and hung.has_served(context, member, was_recorded=False)):
+            yield serial, stored[serial]
 
 
 def _down_members(context: PlanningContext) -> Iterator[Member]:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
+from controller.core.disruption.closed_vms import as_before_drains
 from controller.core.guard import (
     autoscale,
     cleanup,
@@ -65,7 +66,7 @@ def check(
     # Deletions that wait for an approval are only shown. They are judged when they are sent, and must not stop other steps before.
     if held := plan.held:
         plan = replace(plan, steps=tuple(step for step in plan.steps if step not in held))
-    proposal = Proposal(fleet, observed, plan, now, memory or Memory())
+    proposal = Proposal(fleet, as_before_drains(observed, now), plan, now, memory or Memory())
     return tuple(violation for rule in RULES for violation in rule(proposal))
 
 

@@ -63,4 +63,7 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
         if not record.stays_drained
     }
     ending = {name for name, record in records.items() if record.reason is Reason.DRAIN_ENDED}
-    return chosen | ending if ending and (context.surplus() or context.by_phase.outside) else chosen
+    if ending and (context.surplus() or context.by_phase.outside):
+        chosen |= ending
+    # A closed VM may be dead, so it stands in for no other. The floor keeps it all the same.
+    return chosen and chosen - {vm.name for vm in context.by_phase.active if vm.is_closed}

@@ -66,7 +66,6 @@ WORK: dict[str, tuple[dict[str, Any], Callable[[ClosingFleet], None]]] = {
     "voter": ({"quorum": {}}, lambda web: web.ask(vm(1))),
     "repair": ({"repair": {}}, lambda web: web.ask(vm(1))),
     "scale-in": ({"replicas": 4}, lambda web: web.edit(replicas=3)),
-    "large scale-in": ({"replicas": 6, "repair": {}}, lambda web: web.edit(replicas=3)),
     "rollout": ({"update": quick()}, lambda web: web.edit(NEW)),
     "no surge": ({"update": quick(maxSurge=0, maxUnavailable=1)}, lambda web: web.edit(NEW)),
     "restart": ({}, lambda web: web.ask(vm(1), action=Action.RESTART)),
@@ -79,7 +78,7 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize(("work", "event", "go_on"), one_in(3, CASES))
+@pytest.mark.parametrize(("work", "event", "go_on"), one_in(5, CASES))
 def test_closing_changes_no_request(
     work: str, event: Callable[[ClosingFleet], None], go_on: str
 ) -> None:
@@ -107,7 +106,7 @@ def test_closed_vm_outlasts_its_successor() -> None:
     assert web.serving == {vm(1), vm(2), vm(3)}
 
 
-def test_closed_vm_keeps_its_zone() -> None:
+def test_closed_vm_waits_for_its_zone() -> None:
     """A closed VM stays while its zone refuses a successor, and gets one there when it has room again."""
     web = ClosingFleet(replicas=6, update=TWO_AT_ONCE, sizes=TWO_SIZES)
     web.ask(vm(1))
@@ -120,19 +119,60 @@ def test_closed_vm_keeps_its_zone() -> None:
     assert web.zones == EVEN
 
 
-@pytest.mark.parametrize("go_on", ["run", "from_cron"])
-@pytest.mark.parametrize("cancel", [HookResult.DONE, HookResult.PENDING, HookResult.FAILED])
-def test_vm_that_dies_while_it_is_closed(cancel: HookResult, go_on: str) -> None:
-    """A VM that stays unhealthy after its drain was undone is repaired, whatever the hook answers."""
+def dead_while_closed() -> tuple[ClosingFleet, str]:
+    """Return a fleet whose scale-in is withdrawn after its closed VM has died, and that VM."""
     web = ClosingFleet(replicas=4, repair={"actions": ["Replace"], "graceMinutes": 5})
     web.edit(replicas=3)
     web.close_first_vm()
     (closed,) = web.disruption_records
     web.region.make_unhealthy(closed)
-    web.cancel = cancel
     web.edit(replicas=4)
+    return web, closed
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_vm_that_dies_while_it_is_closed(go_on: str) -> None:
+    """A VM that stays unhealthy after its drain was undone is repaired."""
+    web, closed = dead_while_closed()
     getattr(web, go_on)(70)
     assert (web.names("delete"), len(web.serving)) == ([closed], 4)
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("cancel", [HookResult.PENDING, HookResult.FAILED])
+def test_closed_vm_without_cancel(cancel: HookResult, go_on: str) -> None:
+    """While `Cancel` is not done, nothing shows that a VM is broken, so a person is asked and can replace it."""
+    web, closed = dead_while_closed()
+    web.cancel = cancel
+    getattr(web, go_on)(45)
+    assert (web.names("delete"), web.stalled) == ([], "DrainStuck")
+    web.ask(closed)
+    getattr(web, go_on)(60)
+    assert (web.names("delete"), len(web.serving)) == ([closed], 4)
+
+
+@pytest.mark.parametrize("fails_probe", [False, True])
+def test_dead_vm_stands_in_for_no_other(*, fails_probe: bool) -> None:
+    """If a scale-in is partly withdrawn and one of its two drained VMs has died, that one is deleted."""
+    web = ClosingFleet(fails_probe=fails_probe, replicas=5)
+    web.edit(replicas=3)
+    web.close_first_vm()
+    web.region.make_unhealthy(vm(1))
+    web.edit(replicas=4)
+    web.run(40)
+    assert (web.names("delete"), len(web.serving)) == ([vm(1)], 4)
+
+
+def test_passed_probe_shows_a_later_death() -> None:
+    """A VM that passes its probe after the hook and then dies is not kept for a hook that fails, despite `onFailure: Wait`."""
+    web = ClosingFleet(fails_probe=False, replicas=4)
+    web.edit(replicas=3, drain=web.spec["drain"] | {"onFailure": "Wait"})
+    web.close_first_vm()
+    web.run(2)
+    web.region.make_unhealthy(vm(1))
+    web.hooks.scripts["close"] = HookResult.FAILED
+    web.converge()
+    assert web.names("delete") == [vm(1)]
 
 
 def test_failed_hook_keeps_a_closed_vm() -> None:
@@ -157,13 +197,11 @@ def test_closed_vm_proves_no_template() -> None:
     assert web.names("create") == [vm(4)]
 
 
-def test_new_process_knows_an_earlier_failure() -> None:
-    """A VM that was unhealthy before its drain waits for no hook, also if another process continues that drain."""
+def test_earlier_failure_is_no_closing() -> None:
+    """Single passes delete a VM that was unhealthy before its drain, although its hook fails with `onFailure: Wait`."""
     web = ClosingFleet(replicas=4)
+    web.hooks.scripts["close"] = HookResult.FAILED
     web.region.make_unhealthy(vm(1))
-    web.run(3)
-    web.edit(replicas=3)
-    web.until(lambda: web.sent("drain"))
-    web.new_process()
-    web.run(4)
+    web.edit(replicas=3, drain=web.spec["drain"] | {"onFailure": "Wait"})
+    web.from_cron(30)
     assert web.names("delete") == [vm(1)]

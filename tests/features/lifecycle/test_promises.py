@@ -1143,3 +1143,16 @@ def test_place_outlasts_a_broken_successor() -> None:
     web.fill(zone, minutes=60)
     web.run(180)
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_closed_vm_keeps_its_zone() -> None:
+    """A VM whose drain hook makes its probe fail gets its successor in its own zone, when that has room again."""
+    drain = {"timeoutMinutes": 20, "hooks": ["leave"], "onFailure": "Continue"}
+    hooks = {"leave": HookResult.FAILED}
+    web = Web(hooks, replicas=6, update=TWO_AT_ONCE, sizes=TWO_SIZES, drain=drain)
+    web.ask(vm(1), vm(4))
+    web.run(6)
+    set_health(web, vm(4), Health.UNHEALTHY)
+    web.fill(web.vms[vm(4)].zone, minutes=40)
+    web.run(150)
+    assert web.zones == EVEN
