@@ -101,7 +101,7 @@ def has_served(context: PlanningContext, member: Member, *, was_recorded: bool) 
         for answer in context.memory.hook_answers
         if answer.call.member == member.name and answer.call.phase is HookPhase.DRAIN
     ]
-    if member.is_closed or context.health[member.name] is not Answer.YES or not answers:
+    if member.is_closed or context.health.get(member.name) is not Answer.YES or not answers:
         return was_recorded
     is_settled = (
         not record.is_provisional

@@ -622,7 +622,12 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
     # Beyond the surplus, a tag is from an earlier replacement that was not completed. A vacancy hides a surplus VM.
     surplus = context.surplus()
     surplus.update(pool for pool, _ in read_vacated(context.observed).had.elements())
-    for member in reversed(context.by_phase.active):
+    # A drained VM keeps its successor when another one is marked. Otherwise that mark would undo the drain, again and again.
+    drained = {name for name, record in context.disruption_records.items() if record.has_no_traffic}
+    newest_first = reversed(context.by_phase.active)
+    for member in sorted(
+        newest_first, key=lambda vm: vm.instance.tags.get(tags.REPLACES) not in drained
+    ):
         old, pool = member.instance.tags.get(tags.REPLACES, ""), context.pools[member.name]
         is_successor = old in replaced and context.pools.get(old) is pool and old not in found
         if is_successor and surplus[pool.name] > 0:

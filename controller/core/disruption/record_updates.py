@@ -136,10 +136,9 @@ def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
     left = (changed.get(one.key, one) for one in read_records(context.observed))
     records = late_stops.with_late_stops_undone(context, [record for record in left if record])
     pace, watched = read_pace(context.observed), late_stops.watched_after(context, records)
-    if watched != pace.undrained:
-        outcomes.draft.records[tags.DISRUPTIONS] = times.fitting(
-            replace(pace, undrained=watched)
-        ).text
+    closing = tuple(times.closing_after(context, records, dict(pace.closing)))
+    if (after := times.fitting(replace(pace, undrained=watched, closing=closing))) != pace:
+        outcomes.draft.records[tags.DISRUPTIONS] = after.text
     text = format_records(records)
     outcomes.draft.disruption_tag = (
         None if text == tag_values.read(context.observed, tags.LEAVING) else text

@@ -63,7 +63,7 @@ def new_tag_value(
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
         undrained=late_stops.watched_after(context, records),
         cancelling=_cancelling(context, records, dict(before.cancelling)),
-        closing=tuple(_closing(context, records, dict(before.closing))),
+        closing=tuple(closing_after(context, records, dict(before.closing))),
     )
     if given_up := _moves_given_up(context, records):
         pace = pace.without_marked(given_up)
@@ -199,26 +199,44 @@ def _cancelling(
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
 
 
-def _closing(
+def closing_after(
     context: PlanningContext,
     records: Sequence[DisruptionRecord],
     stored: Mapping[int, datetime | None],
 ) -> Iterator[tuple[int, datetime | None]]:
-    """Yield the VMs that were not down when their drain began, until they are seen to serve despite its hooks."""
-    drains = {record.key: record for record in records if closed_vms.can_close(record)}
-    for member in context.by_phase.live if drains else ():
+    """Yield the VMs whose probe a drain hook may make fail, each with the time at which ``Cancel`` was done."""
+    drains = {record.key: record for record in records if record.has_no_traffic}
+    for member in context.observed.owned if drains else ():
         record, serial = drains.get(key_of(member)), number_of(member)
-        if record is None or context.health[member.name] is Answer.NO:
+        if record is None:
             continue
-        before = context.disruption_records.get(member.name)
-        if record.drained_at and not (before and before.drained_at):
-            yield from [(serial, None)] if drain_hooks.of_spec(context) else ()
-        elif serial not in stored or before is None:
-            continue
-        elif before.restoring and not drain.restoring(context, member).calls:
-            yield serial, stored[serial] or tag_values.next_minute(context.now)
-        elif not (before.drained_at and hung.has_served(context, member, was_recorded=False)):
-            yield serial, stored[serial]
+        if _may_be_closed_next(context, member, record):
+            yield serial, None
+        elif serial in stored and _may_still_be_closed(context, member):
+            is_undone = context.disruption_records[member.name].restoring
+            is_cancelled = is_undone and not drain.restoring(context, member).calls
+            yield (
+                serial,
+                stored[serial] or (tag_values.next_minute(context.now) if is_cancelled else None),
+            )
+
+
+def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
+    """Whether hooks are about to be called for a VM that is not down."""
+    before = context.disruption_records.get(member.name)
+    begins = record.is_provisional or (before is not None and before.is_provisional)
+    is_down = context.health.get(member.name) is Answer.NO
+    return bool(begins and record.drained_at and not is_down and drain_hooks.of_spec(context))
+
+
+def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:
+    """Whether a listed VM has neither passed its probe despite the hooks, nor is down for another reason."""
+    before = context.disruption_records.get(member.name)
+    if before is None:
+        return False
+    if context.health.get(member.name) is Answer.NO:
+        return not closed_vms.can_close(before)
+    return not (before.drained_at and hung.has_served(context, member, was_recorded=False))
 
 
 def _down_members(context: PlanningContext) -> Iterator[Member]:
@@ -226,9 +244,12 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
     grows = context.fleet.grows_after_zone_loss
     in_outage = {member.name for member in outage.down_members(context)} if grows else set()
     hooked = hooks_act_since(context.observed)
+    # Nothing repairs an adopted VM, but a rollout takes it for a sign of an outage for some time.
+    is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
     for member in context.by_phase.active:
         is_down = context.availability[member.name].phase in _DOWN or member.name in in_outage
-        if not is_down or member.is_exempt(context.fleet) or is_off_on_purpose(context, member):
+        is_ignored = member.is_exempt(context.fleet) and not is_rolling
+        if not is_down or is_ignored or is_off_on_purpose(context, member):
             continue
         record = context.disruption_records.get(member.name)
         # After a request, the time starts again.

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts
 from controller.core.disruption import disruption_records
+from controller.core.disruption.pace import Pace, read_pace
 from controller.core.gate import steps
 from controller.core.gate.gate import Gate
 from controller.core.gate.proposal import Kind, Proposal
@@ -137,6 +138,17 @@ class WarmPoolDraft:
                 for one in (*disruption_records.parse_records(before), *self.new_disruption_records)
             }
             draft.disruption_tag = disruption_records.format_records(found.values())
+            self._list_as_closed()
+
+    def _list_as_closed(self) -> None:
+        """A VM that leaves the warm pool may fail its probe until the hooks that have drained it get ``Cancel``."""
+        observed, records = self.context.observed, self.draft.records
+        released = tuple(
+            (int(one.key), None) for one in self.new_disruption_records if one.restoring
+        )
+        if released and read_pace(observed).drain_hooks:
+            others = records.get(tags.DISRUPTIONS, tag_values.read(observed, tags.DISRUPTIONS))
+            records[tags.DISRUPTIONS] = f"{others} {Pace(closing=released).text}".strip()
 
 
 def number_of(member: Member) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance_after
@@ -30,6 +31,9 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
+
+_ROUNDING = timedelta(minutes=1)
+"""The start of a drain is rounded up by at most this."""
 
 
 def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None:
@@ -114,8 +118,11 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
         return False
     if record and (record.as_requested.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
+    # A drain hook may have made its probe fail.
+    started = record.first_drained_at if record else None
+    was_well = started is not None and context.since(member) >= started - _ROUNDING
     return (
-        context.health[member.name] is Answer.YES
+        (context.health[member.name] is Answer.YES or was_well)
         and not first_boot_ends(context, pool, member)
         and member.instance.power_state is PowerState.RUNNING
         and extension_progress(pool, member).state is ExtensionState.COMPLETE

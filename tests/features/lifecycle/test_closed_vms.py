@@ -8,10 +8,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
+from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.simulated.world.scenario import HealthFault
+from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
 from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
@@ -28,8 +31,8 @@ class ClosingFleet(Web):
         self._fails_probe = fails_probe
         self._closed: dict[str, HealthFault] = {}
         drain = {"hooks": ["close"], "timeoutMinutes": 8}
-        super().__init__({"close": self._hook}, drain=drain, **spec)
-        self.missing = self.spec["replicas"]
+        super().__init__(hooks={"close": self._hook}, drain=drain, **spec)
+        self.missing = len(self.vms)
 
     def _hook(self, call: HookCall) -> HookResult:
         now = self.region.clock.elapsed
@@ -205,3 +208,43 @@ def test_earlier_failure_is_no_closing() -> None:
     web.edit(replicas=3, drain=web.spec["drain"] | {"onFailure": "Wait"})
     web.from_cron(30)
     assert web.names("delete") == [vm(1)]
+
+
+class ClosingScalingFleet(ClosingFleet, ScalingFleet):
+    """The same with a load that the test sets."""
+
+
+def test_warm_vm_is_closed_until_it_is_needed() -> None:
+    """A VM that a hook has closed goes into the warm pool, and later waits for `Cancel` without being repaired."""
+    web = ClosingScalingFleet(needs=3, autoscale=autoscale(), repair={"graceMinutes": 1})
+    web.edit(autoscale=autoscale(warm={"members": 1}))
+    web.until(lambda: web.sent("deallocate"))
+    web.run(5)
+    web.needs, web.cancel = 4, HookResult.PENDING
+    web.run(15)
+    web.cancel = HookResult.DONE
+    web.until(lambda: vm(4) in web.serving)
+    assert web.kinds(vm(4)) == ["create", "install", "drain", "deallocate", "start", "restore"]
+
+
+def test_end_of_a_persons_drain() -> None:
+    """A VM that a person has drained is not repaired while its hook takes time for `Cancel`."""
+    web = ClosingFleet(repair={"graceMinutes": 1})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(20)
+    web.cancel = HookResult.PENDING
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(10)
+    web.cancel = HookResult.DONE
+    web.converge()
+    assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
+def test_frozen_fleet_gives_up_a_closed_vm() -> None:
+    """A frozen fleet gets the VM that it lacks if a closed one does not pass its probe after `Cancel`."""
+    web = ClosingScalingFleet(needs=4, autoscale=autoscale())
+    web.needs = 3
+    web.close_first_vm()
+    web.region.make_unhealthy(*web.disruption_records)
+    web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
+    web.until(lambda: len(web.serving) == 4)

@@ -18,6 +18,7 @@ from providers.simulated.world.scenario import (
     CreationOutcome,
     TemplateOutcome,
 )
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.fakes.emulated_azure import EmulatedCloud
 from tests.harness.running_fleet import (
     DISRUPTIVE,
@@ -536,3 +537,17 @@ def test_outage_of_few_old_vms(
         web.region.make_unhealthy(names[index], seconds=1800)
     web.run(60)
     assert "RolledBack" not in web.states
+
+
+def test_unhealthy_adopted_vm_is_no_lasting_outage() -> None:
+    """Single passes roll back a bad image although an adopted VM stays unhealthy."""
+    web = RunningFleet(replicas=2, update=quick())
+    create_by_hand(web, "legacy", "3", {})
+    web.edit(replicas=3, adopt=["legacy"])
+    web.run(5)
+    web.region.make_unhealthy("legacy")
+    web.missing = 1
+    web.region.add(BAD)
+    web.edit(NEW)
+    web.stalls_of_single_passes(30)
+    assert web.rollout.state == "RolledBack"
