@@ -96,13 +96,22 @@ def has_served(context: PlanningContext, member: Member, *, was_recorded: bool) 
     record = context.disruption_records[member.name]
     if record.acted_at or record.action is Action.DRAIN:
         return False
+    passes = passes_despite_hooks(context, member)
+    return was_recorded if passes is None else passes
+
+
+def passes_despite_hooks(context: PlanningContext, member: Member) -> bool | None:
+    """Whether a drained VM passes its probe although its hooks have acted; None if this pass cannot tell."""
+    record = context.disruption_records[member.name]
+    if record.is_in_progress(member.instance, context.now):
+        return None
     answers = [
         answer
         for answer in context.memory.hook_answers
         if answer.call.member == member.name and answer.call.phase is HookPhase.DRAIN
     ]
     if member.is_closed or context.health.get(member.name) is not Answer.YES or not answers:
-        return was_recorded
+        return None
     is_settled = (
         not record.is_provisional
         and (record.drained_at or context.now) + _PROBE_DELAY <= context.now

@@ -26,7 +26,7 @@ from controller.core.disruption.work import successors
 from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
 from controller.core.model.availability import UNHEALTHY_PHASES, Answer, Phase, is_also_degraded
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import number_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, outage
@@ -235,8 +235,18 @@ def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:
     if before is None:
         return False
     if context.health.get(member.name) is Answer.NO:
-        return not closed_vms.can_close(before)
-    return not (before.drained_at and hung.has_served(context, member, was_recorded=False))
+        return not (closed_vms.can_close(before) or _is_broken_by_request(context, member, before))
+    return not (before.drained_at and hung.passes_despite_hooks(context, member))
+
+
+def _is_broken_by_request(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> bool:
+    """Whether a VM is down after its request, and its hooks fail to put it back."""
+    state = drain.restoring(context, member) if record.acted_at and record.restoring else None
+    return bool(
+        state and state.calls and state.waits and state.waits.reason is Prevented.DRAIN_STUCK
+    )
 
 
 def _down_members(context: PlanningContext) -> Iterator[Member]:

@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance_after
+from controller.core.disruption import drain_hooks
 from controller.core.lifecycle import naming
 from controller.core.lifecycle.availability import first_boot_ends
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
@@ -119,7 +120,7 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     if record and (record.as_requested.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
     # A drain hook may have made its probe fail.
-    started = record.first_drained_at if record else None
+    started = record.first_drained_at if record and drain_hooks.of_spec(context) else None
     was_well = started is not None and context.since(member) >= started - _ROUNDING
     return (
         (context.health[member.name] is Answer.YES or was_well)

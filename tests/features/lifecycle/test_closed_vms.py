@@ -248,3 +248,42 @@ def test_frozen_fleet_gives_up_a_closed_vm() -> None:
     web.region.make_unhealthy(*web.disruption_records)
     web.fleet, web.needs = replace(web.fleet, is_frozen=True), 4
     web.until(lambda: len(web.serving) == 4)
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_vm_that_a_restart_has_broken(go_on: str) -> None:
+    """A VM that is down after its restart is repaired although its hook fails for `Cancel`."""
+    web = ClosingFleet(fails_probe=False, repair={"actions": ["Replace"], "graceMinutes": 5})
+    web.hooks.scripts["close"] = HookResult.DONE
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.region.make_unhealthy(vm(1))
+    web.hooks.scripts["close"] = HookResult.FAILED
+    getattr(web, go_on)(120)
+    assert (web.names("delete"), len(web.serving)) == ([vm(1)], 3)
+
+
+def test_death_in_a_persons_drain() -> None:
+    """A VM that has passed its probe in a person's drain and then died is repaired when that drain is cancelled."""
+    web = ClosingFleet(fails_probe=False, repair={"actions": ["Replace"], "graceMinutes": 5})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(20)
+    web.region.make_unhealthy(vm(1))
+    web.hooks.scripts["close"] = HookResult.FAILED
+    web.run(5)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.converge()
+    assert web.names("delete") == [vm(1)]
+
+
+def test_failure_without_hooks_is_not_kept_warm() -> None:
+    """A VM that turns unhealthy in a drain without hooks is deleted, although the warm pool has room."""
+    web = ScalingFleet(needs=4, autoscale=autoscale(), drain={"timeoutMinutes": 8})
+    web.needs = 3
+    web.until(lambda: web.sent("drain"))
+    (name,) = web.names("drain")
+    web.edit(autoscale=autoscale(warm={"members": 1}))
+    web.run(3)
+    web.region.make_unhealthy(name)
+    web.run(30)
+    assert web.kinds(name) == ["drain", "delete"]
