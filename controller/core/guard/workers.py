@@ -115,6 +115,7 @@ def _disrupted(observed: Observed, plan: Plan) -> set[str]:
         one.name
         for one in observed.members
         if one.name in names
+        and not one.is_closed  # It may be dead, and then the metric never shows it idle.
         and serves(one.instance, observed.observed_at) is not Answer.NO
         and not _never_took_work(observed, one)
         and not disruption.is_preempted(observed, one)

@@ -214,7 +214,7 @@ class ClosingScalingFleet(ClosingFleet, ScalingFleet):
     """The same with a load that the test sets."""
 
 
-def test_warm_vm_is_closed_until_it_is_needed() -> None:
+def test_warm_vm_stays_closed() -> None:
     """A VM that a hook has closed goes into the warm pool, and later waits for `Cancel` without being repaired."""
     web = ClosingScalingFleet(needs=3, autoscale=autoscale(), repair={"graceMinutes": 1})
     web.edit(autoscale=autoscale(warm={"members": 1}))

@@ -180,6 +180,7 @@ def _draw_processes(rng: random.Random, seed: int, *, has_events: bool) -> Optio
     coordination = rng.choices(list(Coordination), weights)[0]
     daemons = {Coordination.SOLE: [1] * 9 + [0], Coordination.NONE: [2]}
     has_second_team = coordination is Coordination.LEASED and rng.random() < 0.25
+    own_rng = random.Random(f"failed probe {seed}")
     return Options(
         seed=seed,
         seconds=0.0,
@@ -194,7 +195,7 @@ def _draw_processes(rng: random.Random, seed: int, *, has_events: bool) -> Optio
         resync=120.0 if has_events else rng.choice([60.0, 60.0, 120.0, 300.0]),
         lease_seconds=rng.choice([45, 60]),
         hooks=rng.choice(list(Hooks)),
-        hooks_fail_probe=random.Random(f"failed probe {seed}").random() < _FAILED_PROBE_SHARE,
+        hooks_fail_probe=own_rng.random() < _FAILED_PROBE_SHARE,
     )
 
 
