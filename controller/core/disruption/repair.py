@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import drain_hooks
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.disruption_records import SETTLE_TIME
 from controller.core.disruption.streaks import SECOND_TRY
 from controller.core.model.availability import Answer, Phase, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -134,6 +135,9 @@ def _next_attempt(
     if drain_hooks.awaits_cancel(context, member, record):
         return _in_grace(context, tried, context.now + failures.grace_period(context.fleet))
     due = max(_due(context, member), record.acted_at + failures.grace_period(context.fleet))
+    if record.drained_at and drain_hooks.to_cancel(context, member):
+        # Its hooks get ``Cancel`` only after that time, and may make the probe fail until then.
+        due = max(due, record.acted_at + SETTLE_TIME)
     if context.now < due:
         return _in_grace(context, tried, due)
     why = f"{why}, also after {_AGAIN[record.action]}"

@@ -10,7 +10,7 @@ import pytest
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
-from providers.simulated.world.scenario import HealthFault
+from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
 from tests.harness.running_fleet import NEW, quick, vm
@@ -287,3 +287,12 @@ def test_failure_without_hooks_is_not_kept_warm() -> None:
     web.region.make_unhealthy(name)
     web.run(30)
     assert web.kinds(name) == ["drain", "delete"]
+
+
+def test_short_grace_period_awaits_cancel() -> None:
+    """A VM that a restart has cured gets `Cancel` before the next repair, even if the grace period is a minute."""
+    web = ClosingFleet(repair={"actions": ["Restart", "Replace"], "graceMinutes": 1})
+    web.pass_seconds = 20
+    web.region.make_unhealthy(vm(1), cured_by=Cure.RESTART)
+    web.until(lambda: web.sent("restore", "delete"))
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
