@@ -87,11 +87,11 @@ def served_closed(context: PlanningContext, stored: tuple[int, ...]) -> tuple[in
     return tuple(
         number_of(member)
         for member in closed
-        if has_served(context, member, was_recorded=number_of(member) in stored)
+        if _has_served(context, member, was_recorded=number_of(member) in stored)
     )
 
 
-def has_served(context: PlanningContext, member: Member, *, was_recorded: bool) -> bool:
+def _has_served(context: PlanningContext, member: Member, *, was_recorded: bool) -> bool:
     """Whether a drained VM has passed its probe after its hooks had acted. If this pass cannot tell, the record decides."""
     record = context.disruption_records[member.name]
     if record.acted_at or record.action is Action.DRAIN:

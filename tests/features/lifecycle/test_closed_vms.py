@@ -189,15 +189,19 @@ def test_failed_hook_keeps_a_closed_vm() -> None:
 
 
 def test_closed_vm_proves_no_template() -> None:
-    """A new VM that fails during its drain passes no step of the rollout."""
-    web = ClosingFleet(update=quick(bake=9))
-    web.edit(NEW)
-    web.until(lambda: vm(4) in web.serving)
-    web.ask(vm(4), action=Action.DRAIN)
-    web.until(lambda: any(one.call.member == vm(4) for one in web.hooks.called))
+    """A new VM that dies while it is closed passes no step of the rollout."""
+    web = ClosingFleet(update=quick(bake=30))
+    web.edit(NEW, drain=web.spec["drain"] | {"onFailure": "Wait"})
+    close = web.hooks.scripts["close"]
+    web.hooks.scripts["close"] = HookResult.DONE
+    web.until(lambda: web.sent("delete"))
+    web.run(5)
+    web.hooks.scripts["close"] = close
+    web.ask(vm(4), action=Action.RESTART)
+    web.until(lambda: any(called.call.member == vm(4) for called in web.hooks.called))
     web.region.make_unhealthy(vm(4))
-    web.run(30)
-    assert web.names("create") == [vm(4)]
+    web.run(45)
+    assert "step 1 of 2" in web.said
 
 
 def test_earlier_failure_is_no_closing() -> None:
