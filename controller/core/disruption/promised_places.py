@@ -97,9 +97,7 @@ def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> 
         len(context.members_of(pool, successors)) >= budget_of(context.fleet, pool).surge
         or len(successors) >= fleet_budget(context.fleet).surge
     )
-    if not (is_used_up and kept_promises.has_promise(context.fleet)):
-        return None
-    return _borrowed_place(context, member, reason)
+    return _borrowed_place(context, member, reason) if is_used_up else None
 
 
 def waits_for_serving_surge(context: PlanningContext, member: Member, reason: Reason) -> bool:
@@ -265,14 +263,20 @@ def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> B
 
 
 def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
-    """Return that this VM has no successor yet, and another that has one would weaken a promise by staying in its place.
+    """Return that this VM has to wait for a successor of its own. That may find no capacity or fail, and another VM stays then."""
+    promise = needs_own_successor(context, member, reason)
+    if not promise or _goes_before(context, member):
+        return None
+    words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"
+    return Blocked(Prevented.AVAILABILITY, words)
 
-    Its own successor may find no capacity or fail. Then another VM stays, and it is unknown which.
-    """
+
+def needs_own_successor(context: PlanningContext, member: Member, reason: Reason) -> str | None:
+    """Return the promise that a VM which has a successor would weaken by staying in the place of this one, which has none."""
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):
         return None
-    if _surplus(context, pool) or _goes_before(context, member):
+    if _surplus(context, pool):
         return None
     others = context.members_of(
         pool, (vm for vm in context.by_phase.active if vm.name in successors)
@@ -287,9 +291,7 @@ def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) ->
         _promises(context).broken_by_move(counts, pool.name, origin, domain)
         for domain in context.domains(left_over)
     )
-    promise = next(filter(None, broken), None)
-    words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"
-    return Blocked(Prevented.AVAILABILITY, words) if promise else None
+    return next(filter(None, broken), None)
 
 
 def _goes_before(context: PlanningContext, member: Member) -> bool:

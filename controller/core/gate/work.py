@@ -117,8 +117,18 @@ def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]
             outdated = outdated.difference(steps.skipped(context, pool, progress))
             # If adopted or protected VMs fill the pool, no VM is created that could pass the steps.
             has_place = len(members.active(context, pool)) - len(outdated) < pool.count
-            if has_place or members.updated(context, pool, progress):
+            can_pass = has_place or members.updated(context, pool, progress)
+            if can_pass and not _is_surge_needed(context, outdated):
                 yield pool.name, TemplateOnTrial(outdated, steps.baked_at(context.fleet, progress))
+
+
+def _is_surge_needed(context: PlanningContext, outdated: Collection[str]) -> bool:
+    """Whether a VM in doubt waits for the surge. The last step waits for its successor, so no other VM can keep the surge until then."""
+    return any(
+        promised_places.waits_for_serving_surge(context, vm, Reason.DRIFTED)
+        for vm in context.by_phase.active
+        if vm.name in outdated and context.health[vm.name] is Answer.UNKNOWN
+    )
 
 
 def _out_of_service(context: PlanningContext) -> Iterator[Member]:

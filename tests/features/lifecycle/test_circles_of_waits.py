@@ -1067,6 +1067,44 @@ def test_silent_voter_lets_a_replacement_end(*, is_requested: bool) -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
+def test_silent_vm_waits_for_the_spread() -> None:
+    """A silent VM that only `maxSkew` needs in its zone lets the replacement end that has the surge, too."""
+    web = RunningFleet(replicas=4, update=quick(0, maxSurge=1))
+    web.missing = 1
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.settle("Done")
+    assert web.names("delete")[:2] == [vm(1), vm(3)]
+    assert (web.images, len(web.zones), len(web.sent("create"))) == ({NEW: 4}, 3, 4)
+
+
+def test_last_proven_vm_frees_the_surge() -> None:
+    """The last old VM that serves is not kept for the last step if a silent one needs its surge to let that step end."""
+    web = RunningFleet(quorum={}, update=quick(0, maxSurge=1))
+    web.missing = 1
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("create")) == 2)
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.settle("Done")
+    assert (web.images, web.zones) == ({NEW: 3}, {"1": 1, "2": 1, "3": 1})
+
+
+@pytest.mark.parametrize("held", [(), (vm(4),)])
+def test_silent_voter_goes_before_marked(held: tuple[str, ...]) -> None:
+    """With `maxUnavailable`, a silent voter is replaced first, and the voter that had to wait for it keeps its successor."""
+    web = RunningFleet(
+        quorum={}, drain={"timeoutMinutes": 1}, update=quick(0, maxSurge=1, maxUnavailable=1)
+    )
+    web.edit(NEW)
+    web.until(lambda: web.sent("install"))
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.hold(*held)
+    web.settle("Done")
+    assert web.names("delete") == [vm(2), vm(1), vm(3)]
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
