@@ -182,6 +182,9 @@ def quorum_is_kept(observed: Observed, plan: Plan, traits: Traits) -> Iterator[s
     if not lost:
         return
     phases = {one.name: _phase(observed, one) for one in observed.owned}
+    if plan.held:
+        # An approval leads to a new plan, so this scale-in is never sent together with the replacement of a voter.
+        gone = {one for one in gone if one in lost or phases[one] is not Phase.RUNNING}
     moving = [one for one, phase in phases.items() if phase in {Phase.CREATING, Phase.DELETING}]
     # A VM whose creation failed has never voted, and for an evicted one its replacement votes.
     silent = {Phase.FAILED_CREATE, Phase.EVICTED}
