@@ -97,7 +97,12 @@ def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> 
         len(context.members_of(pool, successors)) >= budget_of(context.fleet, pool).surge
         or len(successors) >= fleet_budget(context.fleet).surge
     )
-    return _borrowed_place(context, member, reason) if is_used_up else None
+    # For ``maxSkew`` alone, it does not wait for work that may never end.
+    states = (context.availability[vm.name] for vm in successors)
+    can_end = all(state.is_available or state.is_starting for state in states)
+    if not (is_used_up and (can_end or kept_promises.has_promise(context.fleet))):
+        return None
+    return _borrowed_place(context, member, reason)
 
 
 def waits_for_serving_surge(context: PlanningContext, member: Member, reason: Reason) -> bool:
@@ -264,14 +269,17 @@ def _scarce_place(context: PlanningContext, member: Member, reason: Reason) -> B
 
 def _borrowed_place(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return that this VM has to wait for a successor of its own. That may find no capacity or fail, and another VM stays then."""
-    promise = needs_own_successor(context, member, reason)
-    if not promise or _goes_before(context, member):
-        return None
+    promise = not _goes_before(context, member) and _weakened_by_stand_in(context, member, reason)
     words = f"it is kept until it has a successor: another VM in its place would weaken {promise}"
-    return Blocked(Prevented.AVAILABILITY, words)
+    return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 
-def needs_own_successor(context: PlanningContext, member: Member, reason: Reason) -> str | None:
+def goes_without_stand_in(context: PlanningContext, member: Member, reason: Reason) -> bool:
+    """Whether a VM goes before it has a successor, and leaves those of other VMs to them, because none could take its place."""
+    return _goes_before(context, member) and bool(_weakened_by_stand_in(context, member, reason))
+
+
+def _weakened_by_stand_in(context: PlanningContext, member: Member, reason: Reason) -> str | None:
     """Return the promise that a VM which has a successor would weaken by staying in the place of this one, which has none."""
     successors, pool = _successors(context), context.pools[member.name]
     if not successors or member.name in successors or not is_bound(context, member, reason):

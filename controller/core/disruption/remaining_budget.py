@@ -11,7 +11,7 @@ from controller.core.disruption.causes import find_candidates
 from controller.core.disruption.disruption_records import format_records, key_of, read_records
 from controller.core.disruption.drain import must_be_idle
 from controller.core.disruption.pace import read_pace
-from controller.core.disruption.promised_places import needs_own_successor
+from controller.core.disruption.promised_places import goes_without_stand_in
 from controller.core.disruption.work import (
     Work,
     has_substitutes,
@@ -208,8 +208,7 @@ class RemainingBudget:
             if self._may_have_served(one, work) and self._is_down(one):
                 # It may be down because of the work on it, so it uses a place of each kind.
                 self._left_for_down.subtract((pool, None))
-            # A substitute that cannot stand in for this VM stays with its own, whose record would otherwise end.
-            if work and not needs_own_successor(self._context, one.member, one.reason):
+            if work and not goes_without_stand_in(self._context, one.member, one.reason):
                 self.take_substitute(one)
             if work and _waits_for_job(self._context, work):
                 self._closed.update((pool, None))
