@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,16 +111,21 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
     if advance.is_stopped(context):
         return ()
     scaled_in = context.marked_for_scale_in
-    # If a lost zone is taken back, its records end first, so that the requests which they have deferred apply again.
-    for_zone = {name for name, record in context.disruption_records.items() if record.is_for_zone}
     return [
         _with_rules(context, cause, candidate)
         for cause in CAUSES
         for candidate in cause.find(context)
         if candidate.member.owned and candidate.member.name not in scaled_in
-        if candidate.is_for_zone or candidate.member.name not in for_zone
+        if _may_take_record(candidate, context.disruption_records.get(candidate.member.name))
         if not _gets_no_successor(context, candidate)
     ]
+
+
+def _may_take_record(one: Candidate, record: DisruptionRecord | None) -> bool:
+    """The record of a lost zone or a notice ends before other work begins, so that a request which it has deferred applies again."""
+    if record is None or one.is_for_zone:
+        return True
+    return not record.is_for_zone and (record.deferred is None or record.reason is one.reason)
 
 
 def _gets_no_successor(context: PlanningContext, one: Candidate) -> bool:
@@ -171,6 +177,8 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     erases_repair = gives_way and has_tried and record is not None and record.reason in REPAIRS
 
     criteria = (
+        # An eviction does not wait for an unsent request, which it defers.
+        is_possible and candidate.is_imminent and not (was_sent or has_begun),
         reason is Reason.ASKED,
         is_possible and candidate.is_imminent,
         replaces_broken_vm and not is_busy,

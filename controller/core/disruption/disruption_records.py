@@ -4,8 +4,8 @@ Each entry has the serial number of a VM, or its name if it has none, and the le
 request that waits for its turn. ``/r`` is an action other than a replacement, ``@`` the start of the drain (with ``~`` until its
 first request was made, and ``!`` if a person asked for it), ``-`` a drain that is being undone, and ``+`` the time of the action's request.
 A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, whichever that action has.
-``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in is
-the request that it has taken the place of, with ``+`` if that is a stop that was sent. ``*`` says that ``identity.lostZones``
+``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in or
+a notice is the request that it has taken the place of, with ``+`` if that is a stop that was sent. ``*`` says that ``identity.lostZones``
 has asked for the replacement, which can take the place of a request too. A separate ``!`` is a person's drain that has not begun.
 These four stand apart, so that older versions skip them.
 
@@ -101,7 +101,7 @@ class DisruptionRecord:
         unknown: The entry of a newer version.
         hooks_are_done: The action is a drain alone, and its hooks have ended it.
         was_down: The VM was down before its operation or maintenance, which is therefore not to blame if it stays down.
-        deferred: What a person had requested before a scale-in or a lost zone took the VM. It is done if the VM stays after all.
+        deferred: What a person had requested before a scale-in, a lost zone or a notice took the VM. It is done if the VM stays after all.
         stopped_at: When ``deferred`` was sent, if it has switched the VM off. It then still holds, and is not sent again.
         is_for_zone: The spec has asked for it by giving up the zone, so it ends if that is taken back.
     """
@@ -245,6 +245,11 @@ class DisruptionRecord:
         if asked.is_by_person and asked.is_in_progress(instance, now):
             kept = replace(kept, deferred=asked.action, stopped_at=asked.acted_at)
         return replace(kept, reason=Reason.ASKED, restoring=self.restoring, is_for_zone=True)
+
+    def for_notice(self, instance: Instance) -> DisruptionRecord:
+        """Return the record of an eviction notice that takes the place of this request until the notice ends."""
+        kept = self.for_scale_in(instance)
+        return replace(kept, reason=Reason.EVICTION_NOTICE, restoring=self.restoring)
 
     def draining(self, now: datetime) -> DisruptionRecord:
         """Return the record with which a drain begins, unless one has begun."""

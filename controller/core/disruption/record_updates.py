@@ -150,6 +150,8 @@ def _new_record(context: PlanningContext, one: Candidate) -> DisruptionRecord:
     before = present_records(context).get(one.member.name) or DisruptionRecord(
         key_of(one.member), None
     )
+    if before.is_command and one.reason is Reason.EVICTION_NOTICE:
+        return before.for_notice(one.member.instance)
     before = before if before.reason is one.reason else before.undrained()
     if one.is_for_zone:
         return before.for_lost_zone(one.member.instance, context.now)
@@ -181,13 +183,13 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         keep(one, record, Stage.PENDING, obstacle)
     elif record and _may_go_on_elsewhere(outcomes, one, obstacle, record):
         outcomes.add(one, record, Stage.PENDING, obstacle)
-    elif record and record.reason is one.reason and _is_remembered(one, obstacle):
+    elif record and _is_remembered(one, record, obstacle):
         waiting = replace(record, waits=True)
         if record.waits and one.effect < Effect.FORBIDS and _is_next(context, one, record):
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)
-    elif record and (record.has_no_traffic or record.stays_drained):
+    elif record and (record.has_no_traffic or record.is_claimed_by_person):
         _end(outcomes, one, record)
     else:
         outcomes.add(one, None, Stage.PENDING, obstacle)
@@ -224,8 +226,10 @@ def _can_be_spared(outcomes: Outcomes, work: Work) -> bool:
     return rules.refusal(ledger, restart) is None
 
 
-def _is_remembered(one: Candidate, obstacle: Blocked) -> bool:
+def _is_remembered(one: Candidate, record: DisruptionRecord, obstacle: Blocked) -> bool:
     """Whether only the record says what to do: a person has asked for it, or a repair would begin with its first action again."""
+    if record.reason is not one.reason:
+        return one.is_imminent and record.is_command and record.acted_at is None
     return one.reason is Reason.ASKED or (
         one.reason in REPAIRS and obstacle.reason is Prevented.REFUSED
     )

@@ -44,7 +44,7 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
     evicted = about_to_be_evicted(context)
     for member, record in begun(context, Reason.ASKED):
         why = _WHY.get(record.action, f"{record.action} was requested")
-        # The record of a request is all that remembers it, so a notice cannot take its place.
+        # A notice defers other requests, and only hurries this one.
         is_imminent = record.action is Action.REPLACE and member.name in evicted
         candidate = Candidate(member, Reason.ASKED, why, record.action, is_imminent=is_imminent)
         if (

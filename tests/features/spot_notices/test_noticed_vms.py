@@ -13,6 +13,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import Notices, NoticeType
 from controller.engine.spot_notices.inbox import Inbox
+from controller.spec.values import Action
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.harness.builders import NOW
@@ -313,6 +314,60 @@ def test_request_outlasts_a_notice() -> None:
     web.scenario(capacity=())
     web.converge()
     assert web.kinds(vm(2)) == ["drain", "restore", "drain", "delete"]
+
+
+def _with_waiting_restart() -> SpotFleet:
+    web = SpotFleet()
+    web.missing = 2
+    web.region.make_unhealthy(vm(1))
+    web.run(15)
+    web.ask(vm(2), action=Action.RESTART)
+    web.run(5)
+    assert web.story == []
+    return web
+
+
+def test_preempt_defers_a_restart() -> None:
+    """A VM whose restart waits for another one gets a successor and is drained for its eviction."""
+    web = _with_waiting_restart()
+    web.reporting = {vm(2): PREEMPT}
+    web.run(5)
+    assert web.story[:2] == [("create", vm(4)), ("drain", vm(2))]
+    assert web.names("restart") == []
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+def test_restart_outlasts_a_notice(*, is_held: bool) -> None:
+    """If no eviction follows, or a hold ends the work for it, the deferred restart is made once."""
+    web = _with_waiting_restart()
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.reporting = {vm(2): PREEMPT}
+    web.until(lambda: web.sent("drain"), 10)
+    if is_held:
+        web.hold(vm(2))
+    else:
+        web.reporting = {}
+    web.until(lambda: vm(2) in web.serving, 15)
+    web.scenario(unhealthy=())
+    web.converge()
+    assert (web.names("restart"), vm(2) in web.serving) == ([vm(2)], True)
+
+
+def test_restart_outlasts_a_full_budget() -> None:
+    """A request is kept if the notice of its VM gets no place in the budget."""
+    web = _with_waiting_restart()
+    web.reporting = {vm(3): PREEMPT}
+    web.scenario(capacity=(CapacityLimit(0),))
+    web.run(4)
+    web.reporting[vm(2)] = PREEMPT
+    web.run(4)
+    assert [work.reason for work in web.plan.disruptions if work.instance == vm(2)] == [
+        Reason.EVICTION_NOTICE
+    ]
+    web.reporting = {}
+    web.scenario(unhealthy=())
+    web.converge()
+    assert web.names("restart") == [vm(2)]
 
 
 def test_guard_accepts_successor_in_another_zone() -> None:
