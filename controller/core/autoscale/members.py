@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import marking
+from controller.core.disruption.work import needs_substitute
 from controller.core.model.autoscale import Members
 from controller.core.model.availability import Answer, AvailabilitySource
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
@@ -88,7 +89,10 @@ def _paired(context: PlanningContext) -> Iterator[str]:
     for member in context.by_phase.active:
         replaced = member.instance.tags.get(REPLACES, "")
         # A successor keeps its tag, so only the record tells that the replacement is still in progress.
-        is_successor = replaced in context.disruption_records
+        record = context.disruption_records.get(replaced)
+        is_successor = record is not None and needs_substitute(
+            context, record.reason, record.action
+        )
         original = replaced if is_successor else member.instance.tags.get(SUBSTITUTE_FOR, "")
         if original in context.serving:
             yield member.name if context.serving[original] is Answer.YES else original

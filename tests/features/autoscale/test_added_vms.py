@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from controller.core.model.autoscale import Members
+from controller.spec.values import Action
+from providers.base import PowerOperation
 from providers.simulated.world.scenario import ZoneOutage
 from tests.features.autoscale.decisions import BY_CPU, DecidedPool, stored
 from tests.harness.running_fleet import template, vm
@@ -106,3 +108,16 @@ def test_new_process_extends_no_start() -> None:
     lose_zone(web)
     web.new_process()
     web.until(lambda: web.recorded() == 8, minutes=15)
+
+
+@pytest.mark.slow
+def test_drain_pairs_no_former_successor() -> None:
+    """If a person drains a VM in place of its replacement, and its former successor is deallocated, a VM is added for each."""
+    web = fleet_of_six(drain={"timeoutMinutes": 1})
+    web.missing = 2
+    web.ask(vm(1))
+    web.until(lambda: vm(7) in web.serving)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.by_hand(vm(7), PowerOperation.DEALLOCATE)
+    web.run(60)
+    assert (web.recorded(), len(web.serving)) == (8, 6)
