@@ -72,9 +72,14 @@ class AzureMonitorSource:
     ref: ScaleSetRef
     provider: MetricReader
     _not_before: datetime | None = None
+    _read_at: datetime | None = None
 
     async def read(self, now: datetime) -> Reading:
         """Return the newest minute that is published. Its data is as old as its end."""
+        if self._read_at and now < self._read_at:
+            # The clock was set back, which would prolong the wait by as much.
+            self._not_before = None
+        self._read_at = now
         if self._not_before is not None and now < self._not_before:
             raise MetricError(f"Azure refuses requests until {self._not_before:%H:%M:%S} UTC")
         # Measurements of the minute that has just ended are still arriving.

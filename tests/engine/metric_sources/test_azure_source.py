@@ -110,6 +110,18 @@ def test_retry_after_is_kept() -> None:
         run(setup.provider.addresses(REF.resource_group_id, REF.location))
 
 
+def test_retry_after_with_clock_set_back() -> None:
+    """A wait that was noted while the clock was a day ahead does not last for that day."""
+    refusal = {"error": {"code": "TooManyRequests", "message": "slow down"}}
+    setup = azure_setup(lambda _sent: Reply(429, refusal, {"Retry-After": "300"}))
+    metric = source(setup.provider)
+    with pytest.raises(MetricError, match="slow down"):
+        run(metric.read(NOW))
+    # The request reaches the adapter, whose own wait does not depend on the time of day.
+    with pytest.raises(MetricError, match="OwnRateLimit"):
+        run(metric.read(NOW - timedelta(days=1)))
+
+
 @pytest.mark.parametrize(("metrics", "weeks"), [(1, 0), (160, 0), (161, 0), (1000, 3)])
 def test_calls_stay_within_the_limit(metrics: int, weeks: int) -> None:
     """Metrics are read every minute, or less often if their subscription would exceed its calls an hour."""
