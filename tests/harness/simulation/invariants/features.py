@@ -406,8 +406,9 @@ def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool
     if pool is None or is_replaced:
         return False
     place = slot_number(members[name]) or sum(pool_of(fleet, vm) is pool for vm in members.values())
-    # While an edit of autoscale waits for its approval, the earlier count stays in force.
-    in_force = with_fewest_vms(fleet, moments).pools[fleet.pools.index(pool)].replicas
+    # While an edit of autoscale waits for its approval, the earlier count stays in force. A cost limit makes no VM surplus.
+    unlimited = replace(fleet, limits=replace(fleet.limits, max_hourly_cost=None))
+    in_force = with_fewest_vms(unlimited, moments).pools[fleet.pools.index(pool)].replicas
     return place > max(_left_by_edit(pool), in_force)
 
 
