@@ -23,7 +23,7 @@ _STOPPED = frozenset({PowerState.STOPPING, PowerState.STOPPED})
 
 
 def records_before_request(
-    context: PlanningContext, member: Member, action: Action, *, force: bool = False
+    context: PlanningContext, member: Member, action: Action
 ) -> tuple[DisruptionRecord, ...]:
     """Return the records to write before a command sends its request itself, or drains a VM without waiting for its turn.
 
@@ -37,7 +37,7 @@ def records_before_request(
     def started(record: DisruptionRecord) -> DisruptionRecord:
         if action is Action.DRAIN:
             # The floor is checked before a provisional drain begins. It knows nothing of ``--force``.
-            is_forced = force or bool(refusal(context, member, action))
+            is_forced = bool(refusal(context, member, action))
             begun = record.draining(context.now)
             if is_forced and begun.is_provisional:
                 begun = drain.started_now(context, begun)

@@ -119,7 +119,7 @@ def _decide(
             records_value(context, wanted),
             (first, instance_checks.WHO_ACTS, *notes),
         )
-    wanted = _records_now(context, member, action, force=request.force)
+    wanted = _records_now(context, member, action)
     if action is Action.START and not (
         _has_tag(context) and instance_checks.has_room(context, wanted)
     ):
@@ -138,7 +138,7 @@ def _has_tag(context: PlanningContext) -> bool:
 
 
 def _records_now(
-    context: PlanningContext, member: Member, action: Action, *, force: bool
+    context: PlanningContext, member: Member, action: Action
 ) -> tuple[DisruptionRecord, ...]:
     """Return the disruption records for work that begins at once.
 
@@ -148,7 +148,7 @@ def _records_now(
     if record:
         record = power.overwritten_stop(member, record, context.now) or record
     if not (record and record.is_by_person and record.acted_at):
-        return power.records_before_request(context, member, action, force=force)
+        return power.records_before_request(context, member, action)
     drained = replace(record.draining(context.now), stays_drained=True)
     return tuple(
         drained if one.key == record.key else one

@@ -11,14 +11,12 @@ from controller.core.disruption.disruption_records import format_records
 from controller.core.disruption.power import records_before_request
 from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
-from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.base import Health, Priority
 from providers.errors import Transient
 from providers.simulated.world import backend_pools
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
-from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.tangled_fleet import set_health
@@ -200,17 +198,6 @@ def test_forced_drain_gets_its_time() -> None:
     (record,) = records_before_request(context, context.observed.owned[0], Action.DRAIN)
     assert not record.is_provisional
     assert record.drained_at >= now
-
-
-@pytest.mark.parametrize("force", [False, True])
-def test_force_outlasts_a_later_failure(*, force: bool) -> None:
-    """A drain with `--force` is made although another VM fails before the next pass. One without it waits."""
-    web = Web(drain={"timeoutMinutes": 1})
-    web.missing = 2
-    command(web, ActionName.DRAIN, instance=vm(1), force=force)
-    web.region.make_unhealthy(vm(2))
-    web.run(5)
-    assert web.names("drain") == [vm(1)] * force
 
 
 def test_zone_outlasts_a_rollback() -> None:
