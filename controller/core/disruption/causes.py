@@ -177,8 +177,8 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     erases_repair = gives_way and has_tried and record is not None and record.reason in REPAIRS
 
     criteria = (
-        # An eviction does not wait for an unsent request, which it defers.
-        is_possible and candidate.is_imminent and not (was_sent or has_begun),
+        # An eviction defers a request that has not taken its VM out of service yet.
+        is_possible and candidate.is_imminent and not (was_sent or has_begun or is_draining),
         reason is Reason.ASKED,
         is_possible and candidate.is_imminent,
         replaces_broken_vm and not is_busy,
@@ -281,7 +281,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
         protected = disruption_blockers.protection(context, member, one.action, is_asked=is_asked)
         if protected:
             return protected
-    is_left_alone = not is_asked and one.reason is not Reason.STOPPED
+    is_left_alone = not (is_asked or one.is_imminent) and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
     # A VM that Azure is about to evict is drained whether or not a successor can be created. Suspended deletions protect it, above.

@@ -114,7 +114,7 @@ def _deferred_requests(context: PlanningContext) -> Counter[str | None]:
     return Counter(
         key
         for name, record in context.records_in_force.items()
-        if record.deferred and not (record.stopped_at or record.is_for_zone)
+        if record.deferred and record.reason is Reason.SCALE_IN and not record.stopped_at
         if name in context.pools and not is_overdue(context, record)
         for key in (context.pools[name].name, None)
     )

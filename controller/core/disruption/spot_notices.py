@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
     from controller.spec.values import Fleet, Pool
 
@@ -66,10 +67,15 @@ def find_noticed(context: PlanningContext) -> Iterator[Candidate]:
         found = Candidate(member, Reason.EVICTION_NOTICE, _WHY[kind], is_imminent=is_imminent)
         if record is None and not is_imminent:
             early += [found] if is_running and member.name not in context.disruption_records else []
-        elif kind or surplus[context.pools[member.name].name] or (record and record.drained_at):
+        elif kind or (record and _has_gone_far(record, surplus[context.pools[member.name].name])):
             yield found
     if notices and early:
         yield from _within_limit(context, early, notices.early_percent, set(marked))
+
+
+def _has_gone_far(record: DisruptionRecord, surplus: int) -> bool:
+    """Whether a replacement is completed after its notice has ended. A request that it has deferred applies again instead."""
+    return bool(surplus or record.drained_at) and not record.is_claimed_by_person
 
 
 @once_per_context
