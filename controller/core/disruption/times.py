@@ -25,12 +25,19 @@ from controller.core.disruption.pace import MAX_NOT_SERVING, read_pace, sender_o
 from controller.core.disruption.work import successors
 from controller.core.lifecycle.availability import is_ordinary_start
 from controller.core.model import tag_values
-from controller.core.model.availability import UNHEALTHY_PHASES, Answer, Phase, is_also_degraded
+from controller.core.model.availability import (
+    UNHEALTHY_PHASES,
+    Answer,
+    Phase,
+    is_also_degraded,
+    is_off,
+)
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import number_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, outage
 from controller.core.rollout.progress import State
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -214,7 +221,8 @@ def closing_after(
             yield serial, None
         elif serial in stored and _may_still_be_closed(context, member):
             is_undone = context.disruption_records[member.name].restoring
-            is_cancelled = is_undone and not drain.restoring(context, member).calls
+            is_on = not is_off(member.instance, context.now)
+            is_cancelled = is_undone and is_on and not drain.restoring(context, member).calls
             yield (
                 serial,
                 stored[serial] or (tag_values.next_minute(context.now) if is_cancelled else None),
@@ -234,6 +242,9 @@ def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:
     before = context.disruption_records.get(member.name)
     if before is None:
         return False
+    if member.instance.power_state is not PowerState.RUNNING:
+        # What a hook has done may outlast the next start, and ``Cancel`` cannot be called before that.
+        return True
     if context.health.get(member.name) is Answer.NO:
         return not (closed_vms.can_close(before) or _is_broken_by_request(context, member, before))
     return not (before.drained_at and hung.passes_despite_hooks(context, member))

@@ -1079,13 +1079,17 @@ def test_silent_vm_waits_for_the_spread() -> None:
     assert (web.images, len(web.zones), len(web.sent("create"))) == ({NEW: 4}, 3, 4)
 
 
-def test_last_proven_vm_frees_the_surge() -> None:
-    """The last old VM that serves is not kept for the last step if a silent one needs its surge to let that step end."""
-    web = RunningFleet(quorum={}, update=quick(0, maxSurge=1))
+@pytest.mark.parametrize("members", [1, 2])
+def test_last_proven_vm_frees_the_surge(members: int) -> None:
+    """If a silent VM needs the surge for the last step, the last old VM that serves goes when the new ones have baked."""
+    steps = [{"members": members, "bakeMinutes": 30}]
+    web = RunningFleet(quorum={}, update=quick(maxSurge=1, steps=steps))
     web.missing = 1
     web.edit(NEW)
     web.until(lambda: len(web.sent("create")) == 2)
     set_health(web, vm(3), Health.UNKNOWN)
+    web.run(30)
+    assert vm(2) in web.serving
     web.settle("Done")
     assert (web.images, web.zones) == ({NEW: 3}, {"1": 1, "2": 1, "3": 1})
 

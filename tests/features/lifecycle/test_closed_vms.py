@@ -10,6 +10,7 @@ import pytest
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
+from providers.base import PowerOperation
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
@@ -300,3 +301,16 @@ def test_short_grace_period_awaits_cancel() -> None:
     web.region.make_unhealthy(vm(1), cured_by=Cure.RESTART)
     web.until(lambda: web.sent("restore", "delete"))
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+def test_closed_vm_outlasts_a_deallocation() -> None:
+    """A VM that is switched off during its drain, and started an hour later, is not taken for broken before `Cancel`."""
+    web = ClosingFleet()
+    web.ask(vm(1), action=Action.REDEPLOY)
+    web.close_first_vm()
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.run(60)
+    web.by_hand(vm(1), PowerOperation.START)
+    started = web.minute
+    web.until(lambda: web.sent("redeploy"))
+    assert web.minute - started >= 8, "the second drain gets its whole timeout"

@@ -14,11 +14,13 @@ from controller.core.model.reasons import Reason
 from controller.core.model.spot_notices import Notices, NoticeType
 from controller.engine.spot_notices.inbox import Inbox
 from controller.spec.values import Action
+from providers.base import Health
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.autoscale.test_warm_pool import warm_fleet
 from tests.harness.builders import NOW
 from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 PREEMPT, EARLY = NoticeType.PREEMPT, NoticeType.EARLY
@@ -316,20 +318,21 @@ def test_request_outlasts_a_notice() -> None:
     assert web.kinds(vm(2)) == ["drain", "restore", "drain", "delete"]
 
 
-def _with_waiting_restart() -> SpotFleet:
+def _with_waiting_request(action: Action = Action.RESTART) -> SpotFleet:
     web = SpotFleet()
     web.missing = 2
     web.region.make_unhealthy(vm(1))
     web.run(15)
-    web.ask(vm(2), action=Action.RESTART)
+    web.ask(vm(2), action=action)
     web.run(5)
     assert web.story == []
     return web
 
 
-def test_preempt_defers_a_restart() -> None:
-    """A VM whose restart waits for another one gets a successor and is drained for its eviction."""
-    web = _with_waiting_restart()
+@pytest.mark.parametrize("action", [Action.RESTART, Action.STOP, Action.DRAIN])
+def test_preempt_defers_a_request(action: Action) -> None:
+    """A VM whose request waits for another one gets a successor and is drained for its eviction."""
+    web = _with_waiting_request(action)
     web.reporting = {vm(2): PREEMPT}
     web.run(5)
     assert web.story[:2] == [("create", vm(4)), ("drain", vm(2))]
@@ -339,7 +342,7 @@ def test_preempt_defers_a_restart() -> None:
 @pytest.mark.parametrize("is_held", [False, True])
 def test_restart_outlasts_a_notice(*, is_held: bool) -> None:
     """If no eviction follows, or a hold ends the work for it, the deferred restart is made once."""
-    web = _with_waiting_restart()
+    web = _with_waiting_request()
     web.scenario(capacity=(CapacityLimit(0),))
     web.reporting = {vm(2): PREEMPT}
     web.until(lambda: web.sent("drain"), 10)
@@ -353,9 +356,34 @@ def test_restart_outlasts_a_notice(*, is_held: bool) -> None:
     assert (web.names("restart"), vm(2) in web.serving) == ([vm(2)], True)
 
 
+def test_restart_waits_for_no_successor() -> None:
+    """The deferred restart is made when the notice has ended, although the successor never serves."""
+    web = SpotFleet()
+    web.missing = 2
+    web.ask(vm(2), action=Action.RESTART)
+    web.reporting = {vm(2): PREEMPT}
+    web.until(lambda: web.sent("install"))
+    set_health(web, vm(4), Health.UNHEALTHY)
+    web.reporting = {}
+    web.until(lambda: web.names("restart") == [vm(2)])
+
+
+def test_preempt_undoes_no_drain() -> None:
+    """A VM that is drained for its restart keeps its place in the budget when it and another one get a notice."""
+    web = SpotFleet(drain={"timeoutMinutes": 10})
+    web.missing = 2
+    web.ask(vm(2), action=Action.RESTART)
+    web.until(lambda: web.sent("drain"))
+    web.ask(vm(1))
+    web.run(2)
+    web.reporting = {vm(1): PREEMPT, vm(2): PREEMPT}
+    web.run(4)
+    assert web.kinds(vm(2)) == ["drain"]
+
+
 def test_restart_outlasts_a_full_budget() -> None:
     """A request is kept if the notice of its VM gets no place in the budget."""
-    web = _with_waiting_restart()
+    web = _with_waiting_request()
     web.reporting = {vm(3): PREEMPT}
     web.scenario(capacity=(CapacityLimit(0),))
     web.run(4)
