@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.disruption.closed_vms import find_closed
 from controller.core.disruption.disruption_records import key_of, read_records, records_by_name
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import NOT_SERVING, Phase, classify
@@ -282,6 +283,8 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
         if one.stage not in {Stage.PENDING, Stage.RESTING}
         if one.action is Action.REPLACE or one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
     }
+    # A scale-in that waits for approval is only shown. It leaves drained VMs to their work, and a hook may make their probes fail.
+    kept |= find_closed(observed, observed.observed_at) if plan.held else set()
     idle = [
         one.name
         for one in observed.owned
