@@ -281,7 +281,7 @@ def _forbidden(context: PlanningContext, one: Candidate) -> Blocked | None:
         protected = disruption_blockers.protection(context, member, one.action, is_asked=is_asked)
         if protected:
             return protected
-    is_left_alone = not (is_asked or one.is_imminent) and one.reason is not Reason.STOPPED
+    is_left_alone = not is_asked and one.reason is not Reason.STOPPED
     if is_left_alone and (off := disruption_blockers.switched_off(context, member)):
         return off
     # A VM that Azure is about to evict is drained whether or not a successor can be created. Suspended deletions protect it, above.

@@ -75,7 +75,7 @@ def find_noticed(context: PlanningContext) -> Iterator[Candidate]:
 
 def _has_gone_far(record: DisruptionRecord, surplus: int) -> bool:
     """Whether a replacement is completed after its notice has ended. A request that it has deferred applies again instead."""
-    return bool(surplus or record.drained_at) and not record.is_claimed_by_person
+    return bool(surplus or record.drained_at) and record.deferred is None
 
 
 @once_per_context

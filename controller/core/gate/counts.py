@@ -56,6 +56,7 @@ class ServingCounts:
         with_unanswered: Like ``present``, but with these VMs. It decides about their own deletion.
         unseen: VMs that do not count, but that the floor keeps as if they served, such as those that lack a power state or only
             their connections, or are being patched.
+        unseen_in_doubt: Those of ``unseen`` that are kept only like VMs that may serve.
         starting: VMs whose extensions or health are not ready yet, by pool. They replace no VM of another pool.
         unreached: Voters and VMs with data that serve but get no traffic, by pool and for the fleet. They replace only each other.
         doubted: VMs that Azure shows as healthy, and that only a hook, a backend pool or a metric does not confirm.
@@ -76,6 +77,7 @@ class ServingCounts:
     not_up: frozenset[str] = frozenset()
     in_time: frozenset[str] = frozenset()
     degraded: frozenset[str] = frozenset()
+    unseen_in_doubt: frozenset[str] = frozenset()
 
     def available(self, pool: str | None) -> int:
         """Count the VMs of a pool, or of the fleet, that certainly serve."""
@@ -87,7 +89,8 @@ class ServingCounts:
         """Return that without a VM fewer than ``least`` are left, in a count that it belongs to."""
         counted = self.with_unanswered if member.name in self.unanswered else self.present
         is_unseen = member.name in self.unseen
-        serves = Answer.YES if is_unseen else self.serving[member.name]
+        kept_like = Answer.UNKNOWN if member.name in self.unseen_in_doubt else Answer.YES
+        serves = kept_like if is_unseen else self.serving[member.name]
         for pool, answer in _counts(self.pools[member.name], serves):
             present, desired = counted.get((pool, answer), 0), least(pool, answer)
             left_out = self._no_substitutes(member.name, pool) if answer is Answer.UNKNOWN else 0
@@ -124,6 +127,7 @@ class ServingCounts:
             self.not_up - {name},
             self.in_time,
             self.degraded - {name},
+            self.unseen_in_doubt,
         )
 
     def with_pair_as_one(self, replaced: Member, successor: str) -> ServingCounts:

@@ -11,7 +11,7 @@ from controller.core.gate.counts import count_serving
 from controller.core.gate.kept_promises import KeptPromises, being_restarted, for_scale_in_of
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.gate.quorum import voting_group
-from controller.core.model.availability import Answer
+from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import REPAIRS, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.protection.approvals import is_scale_in_unapproved
@@ -188,7 +188,11 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     # The floor keeps an interrupted VM as if it served. Otherwise the scale-in could delete any VM that a restart, with its lower
     # floor, has taken out, or would take over its drain only to undo it.
     interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
-    counts = replace(ledger.counts, unseen=ledger.counts.unseen | interrupted)
+    # A degraded one was in doubt before its hook closed it. A stricter floor now would undo its drain, again and again.
+    closed = (vm.name for vm in counted if vm.is_closed)
+    degraded = (name for name in closed if context.availability[name].phase is Phase.DEGRADED)
+    unseen = ledger.counts.unseen | interrupted
+    counts = replace(ledger.counts, unseen=unseen, unseen_in_doubt=frozenset(degraded))
     # A VM and its successor count once. Otherwise a VM that serves, or soon will, could go in place of one that is down.
     successors = {vm.instance.tags.get(REPLACES): vm.name for vm in counted}
     for member in (vm for vm in replaced if vm.name in successors):

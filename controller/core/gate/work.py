@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -22,13 +21,12 @@ from controller.core.model.reasons import REPAIRS, Prevented, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
 from controller.core.rollout import advance, members, steps
-from controller.core.rollout.failures import grace_period, progress_deadline
+from controller.core.rollout.failures import grace_period
 from controller.core.scaling import down_surplus, early_deletion, scaling, substitutes
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
-    from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -36,8 +34,6 @@ if TYPE_CHECKING:
     from controller.core.disruption.work import Work
     from controller.core.gate.ledger import Ledger
     from controller.core.model.observed import Member
-    from controller.core.rollout.progress import Progress
-    from controller.spec.values import Pool
 
 
 def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) -> Ledger:
@@ -121,37 +117,8 @@ def _on_trial(context: PlanningContext) -> Iterator[tuple[str, TemplateOnTrial]]
             outdated = outdated.difference(steps.skipped(context, pool, progress))
             # If adopted or protected VMs fill the pool, no VM is created that could pass the steps.
             has_place = len(members.active(context, pool)) - len(outdated) < pool.count
-            can_pass = has_place or members.updated(context, pool, progress)
-            end = _end_without_last_vm(context, pool, progress)
-            if can_pass and not (end and end <= context.now):
-                baked_at = end or steps.baked_at(context.fleet, progress)
-                yield pool.name, TemplateOnTrial(outdated, baked_at)
-
-
-def _end_without_last_vm(
-    context: PlanningContext, pool: Pool, progress: Progress
-) -> datetime | None:
-    """Return when the new VMs have baked, if the step also needs the successor of a VM in doubt that waits for the surge.
-
-    The bake time of such a step never starts, so the last proven VM would keep the surge for good.
-    """
-    step, new = (
-        steps.present_step(context.fleet, progress),
-        members.updated(context, pool, progress),
-    )
-    needs_all = steps.allowed(context.fleet, pool, progress) >= pool.count
-    if not (step and needs_all and all(members.is_healthy(context, vm) for vm in new)):
-        return None
-    is_surge_needed = any(
-        promised_places.waits_for_serving_surge(context, vm, Reason.DRIFTED)
-        for vm in members.outdated(context, pool, progress)
-        if context.health[vm.name] is Answer.UNKNOWN
-    )
-    if not (is_surge_needed and new):
-        return None
-    # No record says since when a VM has served, but it had to within its deadline.
-    newest = max(vm.instance.created_at or context.now for vm in new)
-    return newest + progress_deadline(context.fleet) + timedelta(minutes=step.bake_minutes)
+            if has_place or members.updated(context, pool, progress):
+                yield pool.name, TemplateOnTrial(outdated, steps.baked_at(context.fleet, progress))
 
 
 def _out_of_service(context: PlanningContext) -> Iterator[Member]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
 from controller.core.lifecycle import availability, backend_health
-from controller.core.model.availability import AVAILABLE, Answer, Phase, classify
+from controller.core.model.availability import AVAILABLE, Answer, Phase
 from controller.core.model.reasons import Reason
 
 if TYPE_CHECKING:
@@ -66,8 +66,4 @@ def _counted_by_scale_in(context: PlanningContext) -> set[str]:
     if ending and (context.surplus() or context.by_phase.outside):
         chosen |= ending
     # A closed VM may be dead, so it stands in for no other. The floor keeps it all the same.
-    # A degraded one was in doubt before. If the floor kept it like a healthy one, its drain would begin and end for ever.
-    closed = (vm for vm in context.by_phase.active if vm.is_closed)
-    return chosen and chosen - {
-        vm.name for vm in closed if classify(vm.instance, context.now) is not Phase.DEGRADED
-    }
+    return chosen and chosen - {vm.name for vm in context.by_phase.active if vm.is_closed}

@@ -205,7 +205,7 @@ def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 
 def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
-    names = skipped(context, pool, progress)
+    names = {*skipped(context, pool, progress), *_behind_last_proven(context, pool, progress)}
     left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
     others = (
         _count_places(context, left_alone)
@@ -213,6 +213,17 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
         + count_off(context, pool, progress)
     )
     return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
+
+
+def _behind_last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> set[str]:
+    """Return the silent old VMs that may wait for the surge of the last one that serves. That one is kept until the step ends."""
+    old = members.outdated(context, pool, progress)
+    replaced = {vm.instance.tags.get(REPLACES) for vm in members.updated(context, pool, progress)}
+    proven = {vm.name for vm in old if context.health[vm.name] is Answer.YES}
+    if not (proven and proven <= replaced):
+        return set()
+    unmarked = (vm.name for vm in old if vm.name not in context.disruption_records)
+    return {name for name in unmarked if context.availability[name].is_overdue(context.now)}
 
 
 def _skip_proven(

@@ -1079,19 +1079,36 @@ def test_silent_vm_waits_for_the_spread() -> None:
     assert (web.images, len(web.zones), len(web.sent("create"))) == ({NEW: 4}, 3, 4)
 
 
-@pytest.mark.parametrize("members", [1, 2])
-def test_last_proven_vm_frees_the_surge(members: int) -> None:
-    """If a silent VM needs the surge for the last step, the last old VM that serves goes when the new ones have baked."""
-    steps = [{"members": members, "bakeMinutes": 30}]
-    web = RunningFleet(quorum={}, update=quick(maxSurge=1, steps=steps))
+def silent_behind_last_proven(members: int | str = 1, **gate: str) -> RunningFleet:
+    """Return three voters in a rollout. The second has its successor, and the third is silent and needs that surge."""
+    steps = [{"members": members, "bakeMinutes": 30, **gate}]
+    hooks = {"smoke": lambda _: HookResult.FAILED}
+    web = RunningFleet(hooks, quorum={}, update=quick(maxSurge=1, steps=steps))
     web.missing = 1
     web.edit(NEW)
     web.until(lambda: len(web.sent("create")) == 2)
     set_health(web, vm(3), Health.UNKNOWN)
+    return web
+
+
+@pytest.mark.parametrize("members", [1, 2])
+def test_last_proven_vm_frees_the_surge(members: int) -> None:
+    """If a silent VM needs the surge, the last old VM that serves goes when the new ones have baked, and the rollout ends."""
+    web = silent_behind_last_proven(members)
     web.run(30)
     assert vm(2) in web.serving
     web.settle("Done")
     assert (web.images, web.zones) == ({NEW: 3}, {"1": 1, "2": 1, "3": 1})
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_silent_vm_skips_no_step(*, is_paused: bool) -> None:
+    """The last old VM that serves stays for a failing gate and for a pause, although a silent one needs its surge."""
+    web = silent_behind_last_proven("100%", **({} if is_paused else {"gate": "smoke"}))
+    if is_paused:
+        web.command("pause")
+    web.run(90)
+    assert vm(2) in web.serving
 
 
 @pytest.mark.parametrize("held", [(), (vm(4),)])

@@ -11,10 +11,11 @@ from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.base import PowerOperation
+from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
-from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.running_fleet import NEW, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.thorough import one_in
 
@@ -314,3 +315,44 @@ def test_closed_vm_outlasts_a_deallocation() -> None:
     started = web.minute
     web.until(lambda: web.sent("redeploy"))
     assert web.minute - started >= 8, "the second drain gets its whole timeout"
+
+
+def with_degraded_surplus_vm() -> ClosingFleet:
+    """Return a fleet that has begun to drain its second VM for a scale-in. An extension of that VM has failed."""
+    agent = {"name": "agent", "publisher": "Contoso", "type": "Agent", "typeHandlerVersion": "1.0"}
+    web = ClosingFleet(replicas=4, template=template(extensions=[agent]))
+    fail_agent(web, vm(2))
+    web.run(3)
+    web.edit(replicas=3)
+    web.close_first_vm()
+    return web
+
+
+def fail_agent(web: ClosingFleet, name: str) -> None:
+    found = web.vms[name]
+    problem = Problem("VMExtensionProvisioningError", "failed", web.region.clock.elapsed)
+    extensions = tuple(
+        replace(extension, problem=problem) if extension.name == "agent" else extension
+        for extension in found.extensions
+    )
+    web.region.world.store(replace(found, extensions=extensions, etag=found.etag + 1))
+
+
+def test_degraded_vm_is_drained_once() -> None:
+    """A degraded VM that its hook has closed is deleted beside another degraded one, as it would be without the hook."""
+    web = with_degraded_surplus_vm()
+    fail_agent(web, vm(1))
+    web.hold(vm(1))
+    web.run(40)
+    assert web.kinds(vm(2)) == ["drain", "delete"]
+
+
+def test_closed_degraded_vm_replaces_none() -> None:
+    """A degraded VM that serves is not deleted in place of a closed one, which may be dead."""
+    web = with_degraded_surplus_vm()
+    web.region.make_unhealthy(vm(2))
+    web.cancel = HookResult.PENDING
+    fail_agent(web, vm(1))
+    web.hold(vm(2))
+    web.run(40)
+    assert web.serving == {vm(1), vm(3), vm(4)}

@@ -329,7 +329,7 @@ def _with_waiting_request(action: Action = Action.RESTART) -> SpotFleet:
     return web
 
 
-@pytest.mark.parametrize("action", [Action.RESTART, Action.STOP, Action.DRAIN])
+@pytest.mark.parametrize("action", [Action.RESTART, Action.REDEPLOY])
 def test_preempt_defers_a_request(action: Action) -> None:
     """A VM whose request waits for another one gets a successor and is drained for its eviction."""
     web = _with_waiting_request(action)
@@ -354,6 +354,15 @@ def test_restart_outlasts_a_notice(*, is_held: bool) -> None:
     web.scenario(unhealthy=())
     web.converge()
     assert (web.names("restart"), vm(2) in web.serving) == ([vm(2)], True)
+
+
+@pytest.mark.parametrize("action", [Action.STOP, Action.DRAIN])
+def test_notice_deletes_no_wanted_vm(action: Action) -> None:
+    """A VM that a person wants to keep stopped or drained is not deleted for a notice, although that request still waits."""
+    web = _with_waiting_request(action)
+    web.reporting = {vm(2): PREEMPT}
+    web.run(10)
+    assert vm(2) in web.vms
 
 
 def test_restart_waits_for_no_successor() -> None:
