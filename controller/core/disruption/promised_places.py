@@ -98,11 +98,19 @@ def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> 
         or len(successors) >= fleet_budget(context.fleet).surge
     )
     # For ``maxSkew`` alone, it does not wait for work that may never end.
-    states = (context.availability[vm.name] for vm in successors)
-    can_end = all(state.is_available or state.is_starting for state in states)
-    if not (is_used_up and (can_end or kept_promises.has_promise(context.fleet))):
-        return None
-    return _borrowed_place(context, member, reason)
+    waits = is_used_up and (
+        kept_promises.has_promise(context.fleet) or _can_free_surge(context, pool)
+    )
+    return _borrowed_place(context, member, reason) if waits else None
+
+
+def _can_free_surge(context: PlanningContext, pool: Pool) -> bool:
+    """Whether the successors serve or start, and at most half of a pool is unknown. Otherwise no step of a rollout could end."""
+    successors = (context.availability[vm.name] for vm in _successors(context).values())
+    own = context.members_of(pool, context.by_phase.active)
+    unknown = sum(context.availability[vm.name].is_unknown for vm in own)
+    work = all(state.is_available or state.is_starting for state in successors)
+    return work and 2 * unknown <= pool.count
 
 
 def waits_for_serving_surge(context: PlanningContext, member: Member, reason: Reason) -> bool:

@@ -160,7 +160,9 @@ class ServingCounts:
             return 0
         others = [vm for where, names in self.starting.items() if where != own for vm in names]
         # A VM in doubt waits for none that is late: that one may be waiting for its place in the budget.
-        is_in_doubt = self.serving[name] is Answer.UNKNOWN and name not in self.unseen
+        is_in_doubt = name in self.unseen_in_doubt or (
+            self.serving[name] is Answer.UNKNOWN and name not in self.unseen
+        )
         return len(self.in_time.intersection(others) if is_in_doubt else others)
 
     def counts(self, name: str) -> Sequence[tuple[str | None, Answer]]:

@@ -11,6 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
+from controller.core.disruption.budget import budget_of, fleet_budget
 from controller.core.lifecycle import backend_health
 from controller.core.model import tag_values
 from controller.core.model.availability import (
@@ -216,14 +217,23 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 
 
 def _behind_last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> set[str]:
-    """Return the silent old VMs that may wait for the surge of the last one that serves. That one is kept until the step ends."""
-    old = members.outdated(context, pool, progress)
-    replaced = {vm.instance.tags.get(REPLACES) for vm in members.updated(context, pool, progress)}
-    proven = {vm.name for vm in old if context.health[vm.name] is Answer.YES}
-    if not (proven and proven <= replaced):
+    """Return the silent old VMs that need the surge of the last one that serves. That one is kept until the step ends.
+
+    The step can do without them only if there are as many new VMs.
+    """
+    old, new = members.outdated(context, pool, progress), members.updated(context, pool, progress)
+    marked = {name for name, record in context.disruption_records.items() if not record.waits}
+    silent = {vm.name for vm in old if context.availability[vm.name].is_overdue(context.now)}
+    if not 0 < len(silent - marked) <= len(new):
         return set()
-    unmarked = (vm.name for vm in old if vm.name not in context.disruption_records)
-    return {name for name in unmarked if context.availability[name].is_overdue(context.now)}
+    has_surge = (
+        len(members.active(context, pool)) < pool.count + budget_of(context.fleet, pool).surge
+        and len(context.by_phase.active) < context.fleet.count + fleet_budget(context.fleet).surge
+    )
+    proven = {vm.name for vm in old if context.health[vm.name] is Answer.YES}
+    proven.difference_update(skipped(context, pool, progress))
+    have_successors = proven <= {vm.instance.tags.get(REPLACES) for vm in new}
+    return silent - marked if proven and have_successors and not has_surge else set()
 
 
 def _skip_proven(

@@ -1111,6 +1111,46 @@ def test_silent_vm_skips_no_step(*, is_paused: bool) -> None:
     assert vm(2) in web.serving
 
 
+def test_requested_silent_vm_stops_no_step() -> None:
+    """The rollout also ends if a person asks for the replacement of the silent VM."""
+    web = silent_behind_last_proven()
+    web.ask(vm(3))
+    web.settle("Done")
+    assert web.images == {NEW: 3}
+
+
+def test_held_vm_is_not_the_last_proven() -> None:
+    """A held old VM, which never gets a successor, does not keep the step from ending without a silent VM."""
+    web = RunningFleet(replicas=4, update=quick(10, maxSurge=1))
+    web.missing = 1
+    web.hold(vm(1))
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("create")) == 2)
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.until(lambda: web.images[NEW] == len(web.vms) - 1 == 3)
+
+
+@pytest.mark.parametrize(("replicas", "limits"), [(3, {}), (10, {"perHour": 1})])
+def test_gate_sees_its_share(replicas: int, limits: dict[str, int]) -> None:
+    """If all other old VMs go silent beside the first replacement, a gate is still called only with its share of new VMs."""
+    new_at_gate = []
+
+    def smoke(_: object) -> HookResult:
+        new_at_gate.append(web.images[NEW])
+        return HookResult.DONE
+
+    steps = [{"members": 1, "bakeMinutes": 5}, {"members": "50%", "gate": "smoke"}]
+    update = quick(maxSurge=1, steps=steps, **limits)
+    web = RunningFleet({"smoke": smoke}, replicas=replicas, update=update)
+    web.missing = replicas
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    for name in {vm(serial + 1) for serial in range(replicas)} - web.disruption_records.keys():
+        set_health(web, name, Health.UNKNOWN)
+    web.until(lambda: new_at_gate, 400)
+    assert 2 * new_at_gate[0] >= replicas
+
+
 @pytest.mark.parametrize("held", [(), (vm(4),)])
 def test_silent_voter_goes_before_marked(held: tuple[str, ...]) -> None:
     """With `maxUnavailable`, a silent voter is replaced first, and the voter that had to wait for it keeps its successor."""

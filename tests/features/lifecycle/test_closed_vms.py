@@ -10,13 +10,14 @@ import pytest
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
-from providers.base import PowerOperation
+from providers.base import Health, PowerOperation
 from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
-from tests.harness.running_fleet import NEW, quick, template, vm
+from tests.harness.running_fleet import NEW, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
+from tests.harness.tangled_fleet import set_health
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
@@ -317,10 +318,12 @@ def test_closed_vm_outlasts_a_deallocation() -> None:
     assert web.minute - started >= 8, "the second drain gets its whole timeout"
 
 
+AGENT = {"name": "agent", "publisher": "Contoso", "type": "Agent", "typeHandlerVersion": "1.0"}
+
+
 def with_degraded_surplus_vm() -> ClosingFleet:
     """Return a fleet that has begun to drain its second VM for a scale-in. An extension of that VM has failed."""
-    agent = {"name": "agent", "publisher": "Contoso", "type": "Agent", "typeHandlerVersion": "1.0"}
-    web = ClosingFleet(replicas=4, template=template(extensions=[agent]))
+    web = ClosingFleet(replicas=4, template=template(extensions=[AGENT]))
     fail_agent(web, vm(2))
     web.run(3)
     web.edit(replicas=3)
@@ -356,3 +359,19 @@ def test_closed_degraded_vm_replaces_none() -> None:
     web.hold(vm(2))
     web.run(40)
     assert web.serving == {vm(1), vm(3), vm(4)}
+
+
+def test_degraded_vm_beside_a_silent_pool() -> None:
+    """A degraded VM that its hook has closed is drained once, also if another pool has a silent VM."""
+
+    def with_agent(**replicas: int) -> dict[str, Any]:
+        spec, changed = pools(**replicas), {"template": template(extensions=[AGENT])}
+        return spec | {"pools": [pool | changed for pool in spec["pools"]]}
+
+    web = ClosingFleet(**with_agent(a=3, b=2))
+    fail_agent(web, vm(1))
+    set_health(web, vm(5), Health.UNKNOWN)
+    web.run(25)
+    web.edit(**with_agent(a=2, b=2))
+    web.run(60)
+    assert web.kinds(vm(1)) == ["drain", "delete"]
