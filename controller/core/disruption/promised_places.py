@@ -93,6 +93,9 @@ def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> 
     """Return that a VM in doubt needs a successor of its own, and those of others have the surge. A mark would end their work."""
     pool = context.pools[member.name]
     successors = _successors(context).values()
+    if member in successors:
+        # It would wait for the surge that it has itself. Its original stays in its place.
+        return None
     is_used_up = (
         len(context.members_of(pool, successors)) >= budget_of(context.fleet, pool).surge
         or len(successors) >= fleet_budget(context.fleet).surge

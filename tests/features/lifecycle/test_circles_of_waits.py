@@ -16,6 +16,7 @@ from providers.base import Health, LockLevel, PowerOperation, TagChange
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import (
+    BadTemplate,
     Call,
     CallFailure,
     CallFault,
@@ -25,6 +26,7 @@ from providers.simulated.world.scenario import (
     Cure,
     ExtensionFault,
     LockFault,
+    TemplateOutcome,
 )
 from tests.features.lifecycle.test_lifecycle_cases_templates import LARGE, resize
 from tests.features.lifecycle.test_promises import Web
@@ -1164,6 +1166,19 @@ def test_silent_voter_goes_before_marked(held: tuple[str, ...]) -> None:
     web.settle("Done")
     assert web.names("delete") == [vm(2), vm(1), vm(3)]
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+@pytest.mark.parametrize("surge", [2, "100%"])
+def test_failed_successors_free_the_surge(surge: int | str) -> None:
+    """Successors that did not boot make room for a corrected image, although `spare: Zone` has a VM in doubt wait for the surge."""
+    web = RunningFleet(replicas=2, spare="Zone", update=quick(maxSurge=surge, steps=[]))
+    web.ceiling = lambda: 6
+    web.scenario(bad_templates=(BadTemplate(NEW, outcome=TemplateOutcome.PROVISIONING_FAILS),))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit("3.0.0")
+    web.settle("Done")
+    assert (web.images, web.zones) == ({"3.0.0": 3}, {"1": 1, "2": 1, "3": 1})
 
 
 def test_silent_vm_waits_for_a_shared_surge() -> None:
