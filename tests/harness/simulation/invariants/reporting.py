@@ -198,8 +198,21 @@ def plan_is_reported(
     leaving = failed + len(_entering_quarantine(plan, report.observed))
     needs_person = report.awaits_approval and not (0 < surplus <= leaving or becomes_small)
     needs_person = needs_person and not _room_is_made_for_adopted(plan, report.observed)
+    needs_person = needs_person and not _only_failures_exceed_spec(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
+
+
+def _only_failures_exceed_spec(plan: Plan, observed: Observed) -> bool:
+    """Whether only failed creations are beyond what the spec leaves. The rest of the surplus is that of lower demand."""
+    if plan.approval is None or "spec.adopt" in plan.approval.why:
+        return False
+    now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
+    counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
+    staying = [vm for vm in counted if classify(vm.instance, now) not in failures]
+    left = Counter({pool: count.left for pool, count in plan.counts.items()})
+    before, after = (Counter(vm.pool or "" for vm in vms) - left for vms in (counted, staying))
+    return bool(left and before) and not after
 
 
 def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
