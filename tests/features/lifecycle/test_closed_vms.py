@@ -102,6 +102,30 @@ def test_closing_changes_no_request(
     assert outcome(fails_probe=True) == outcome(fails_probe=False)
 
 
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("cancel", [HookResult.DONE, HookResult.FAILED])
+def test_closed_vm_outlasts_lost_tags(cancel: HookResult, go_on: str) -> None:
+    """After a loss of tags, a closed VM is neither repaired nor deleted as broken, and serves again when `Cancel` is done."""
+    web = ClosingFleet(repair={"graceMinutes": 1})
+    web.ask(vm(1))
+    web.close_first_vm()
+    web.write_tags({})
+    web.cancel = cancel
+    getattr(web, go_on)(20)
+    web.cancel = HookResult.DONE
+    web.until(lambda: vm(1) in web.serving)
+    assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
+def test_lost_tags_close_no_undrained_vm() -> None:
+    """A broken VM that gets connections was not closed, so it is repaired after a loss of tags although `Cancel` fails."""
+    web = ClosingFleet(repair={"graceMinutes": 1})
+    web.region.make_unhealthy(vm(1))
+    web.write_tags({})
+    web.cancel = HookResult.FAILED
+    web.until(lambda: "restart" in web.kinds(vm(1)), minutes=15)
+
+
 def test_closed_vm_outlasts_its_successor() -> None:
     """A closed VM serves again if its successor fails during the drain."""
     web = ClosingFleet()
