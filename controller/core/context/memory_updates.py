@@ -21,7 +21,7 @@ from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
     from datetime import datetime
 
     from controller.core.disruption.disruption_records import DisruptionRecord
@@ -131,6 +131,15 @@ def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[s
         for one in observed.abnormal
         if one.name in records and records[one.name].is_back_but_drained(one.instance, now)
     }
+
+
+def before_cancel(memory: Memory, maybe_drained: Collection[str], now: datetime) -> Memory:
+    """Start the grace period again for VMs whose hooks get ``Cancel`` after a loss of tags. These may have made the probe fail."""
+    times = (
+        (name, phase, now if phase is Phase.UNHEALTHY and name in maybe_drained else since)
+        for name, phase, since in memory.not_serving_since
+    )
+    return replace(memory, not_serving_since=tuple(times))
 
 
 def _was_made(failure: FailedRequest, observed: Observed) -> bool:

@@ -29,8 +29,6 @@ from controller.core.model.serials import number_of
 from controller.core.model.tags import DISRUPTIONS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from controller.core.model.observed import Member, Observed
     from controller.spec.values import Fleet
 
@@ -178,7 +176,7 @@ def _last_hour(pattern: re.Pattern[str], entries: list[str], now: datetime) -> _
 def read_pace(observed: Observed) -> Pace:
     """Read ``evenkeel-disruptions``, without periods that ended more than an hour ago."""
     now, entries = observed.observed_at, tag_values.read(observed, DISRUPTIONS).split()
-    if not (entries or observed.maybe_drained):
+    if not entries:
         return Pace()
     refusal = next(filter(None, map(_REFUSAL.fullmatch, entries)), None)
     refused_at = tag_values.not_later(tag_values.parse_time(refusal[1]), now) if refusal else None
@@ -194,24 +192,13 @@ def read_pace(observed: Observed) -> Pace:
     hooks = tuple(entry[1] for entry in filter(None, map(_HOOK.fullmatch, entries)))
     # In a fleet that was suspended meanwhile, a person is the more likely cause of a VM without connections.
     undrained = tuple((serial, since) for serial, since in undrained if now - since < _DAY)
-    closing = dict.fromkeys(_closed_without_record(observed)) | {
-        int(entry[1]): tag_values.not_later(tag_values.parse_time(entry[2]), now)
+    closing = tuple(
+        (int(entry[1]), tag_values.not_later(tag_values.parse_time(entry[2]), now))
         for entry in filter(None, map(_CLOSING.fullmatch, entries))
-    }
+    )
     times = (periods, refused_at, down, noticed, recovered, unknown)
-    drains = (hooks, "&" in entries, undrained, cancelling, tuple(closing.items()))
+    drains = (hooks, "&" in entries, undrained, cancelling, closing)
     return Pace(*times, closed, streaks, unhealthy, sender, *drains)
-
-
-def _closed_without_record(observed: Observed) -> Iterator[int]:
-    """Yield the VMs whose probe a hook may have made fail before the tags were lost. It is not called for one that gets connections."""
-    pools = observed.backend_pools.values()
-    for vm in observed.owned if observed.maybe_drained else ():
-        traffic = [pool.enabled[vm.name] for pool in pools if vm.name in pool.enabled]
-        gets_connections = traffic and all(traffic)
-        # The planner sees a closed VM as healthy.
-        if (vm.is_closed or not vm.is_normal) and not gets_connections:
-            yield number_of(vm)
 
 
 def sender_of(fleet: Fleet) -> str:

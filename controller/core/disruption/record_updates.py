@@ -30,7 +30,7 @@ from controller.spec.values import Action
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -85,16 +85,9 @@ def keep_lost_records(context: PlanningContext, draft: PlanDraft) -> None:
     text = format_records(read_records(context.observed))
     if text != tag_values.read(context.observed, tags.LEAVING):
         draft.disruption_tag = text
-    other_tags = {
-        tags.OPERATIONS: operations.new_tag_value(context, draft),
-        tags.DISRUPTIONS: times.fitting(read_pace(context.observed)).text,
-    }
-    draft.records |= _changed(context, other_tags)
-
-
-def _changed(context: PlanningContext, values: Mapping[str, str]) -> dict[str, str]:
-    observed = context.observed
-    return {name: text for name, text in values.items() if text != tag_values.read(observed, name)}
+    reach = operations.new_tag_value(context, draft)
+    if reach != tag_values.read(context.observed, tags.OPERATIONS):
+        draft.records[tags.OPERATIONS] = reach
 
 
 def _excuse_surplus(draft: PlanDraft) -> None:
@@ -119,7 +112,11 @@ def _write_tags(outcomes: Outcomes, newly_marked: Sequence[Candidate]) -> None:
         tags.OPERATIONS: operations.new_tag_value(context, draft),
         tags.DISRUPTIONS: times.new_tag_value(context, newly_marked, records),
     }
-    draft.records |= _changed(context, other_tags)
+    draft.records |= {
+        name: text
+        for name, text in other_tags.items()
+        if text != tag_values.read(context.observed, name)
+    }
 
 
 def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.context import memory_updates
 from controller.core.disruption import reads
 from controller.core.model.observed import BackendPool
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
@@ -34,7 +35,11 @@ async def read_backend_pools(
     if not (pools or maybe_drained):
         return observation
     return replace(
-        observation, observed=replace(observed, backend_pools=pools, maybe_drained=maybe_drained)
+        observation,
+        observed=replace(observed, backend_pools=pools, maybe_drained=maybe_drained),
+        memory=memory_updates.before_cancel(
+            observation.memory, maybe_drained, observed.observed_at
+        ),
     )
 
 

@@ -15,7 +15,7 @@ from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
-from tests.harness.running_fleet import NEW, pools, quick, template, vm
+from tests.harness.running_fleet import NETWORK, NEW, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.tangled_fleet import set_health
 from tests.harness.thorough import one_in
@@ -102,28 +102,32 @@ def test_closing_changes_no_request(
     assert outcome(fails_probe=True) == outcome(fails_probe=False)
 
 
-@pytest.mark.parametrize("go_on", ["run", "from_cron"])
-@pytest.mark.parametrize("cancel", [HookResult.DONE, HookResult.FAILED])
-def test_closed_vm_outlasts_lost_tags(cancel: HookResult, go_on: str) -> None:
-    """After a loss of tags, a closed VM is neither repaired nor deleted as broken, and serves again when `Cancel` is done."""
-    web = ClosingFleet(repair={"graceMinutes": 1})
+def test_closed_vm_gets_grace_after_lost_tags() -> None:
+    """If the tags are lost while a fleet is suspended, the grace period of a closed VM does not run out before its hook gets `Cancel`."""
+    web = ClosingFleet(repair={"graceMinutes": 3})
     web.ask(vm(1))
     web.close_first_vm()
+    web.edit(suspend=True)
     web.write_tags({})
-    web.cancel = cancel
-    getattr(web, go_on)(20)
-    web.cancel = HookResult.DONE
+    web.run(20)
+    web.edit(suspend=None)
     web.until(lambda: vm(1) in web.serving)
     assert web.kinds(vm(1)) == ["drain", "restore"]
 
 
-def test_lost_tags_close_no_undrained_vm() -> None:
-    """A broken VM that gets connections was not closed, so it is repaired after a loss of tags although `Cancel` fails."""
-    web = ClosingFleet(repair={"graceMinutes": 1})
-    web.region.make_unhealthy(vm(1))
+def test_meltdown_outlasts_lost_tags() -> None:
+    """VMs that were dead before the tags were lost are not taken for closed ones, so the next one that fails is not replaced."""
+    without_pool = template(network={"subnet": f"{NETWORK}/virtualNetworks/shop/subnets/web"})
+    repair = {"graceMinutes": 2, "actions": ["Replace"]}
+    web = ClosingFleet(replicas=10, template=without_pool, repair=repair)
+    for serial in range(1, 7):
+        web.region.make_unhealthy(vm(serial))
+    web.run(1)
     web.write_tags({})
-    web.cancel = HookResult.FAILED
-    web.until(lambda: "restart" in web.kinds(vm(1)), minutes=15)
+    web.run(2)
+    web.region.make_unhealthy(vm(7))
+    web.run(40)
+    assert not web.names("delete")
 
 
 def test_closed_vm_outlasts_its_successor() -> None:
