@@ -188,7 +188,7 @@ def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None
     """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
     pool = context.pools[member.name]
     leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
-    unsure = {member.name, *leaving}
+    unsure = {member.name, *leaving} - _waiting_for(context, member)
     unsure.update(name for name in context.availability if _is_worse(context, name, member))
     if promise := kept_promises.needing_moves(
         context, pool, without=unsure, replaced={member.name}
@@ -196,6 +196,14 @@ def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None
         words = f"it may work, so another VM must serve in its place first, to keep {promise}"
         return Blocked(Prevented.AVAILABILITY, words)
     return None
+
+
+def _waiting_for(context: PlanningContext, successor: Member) -> set[str]:
+    """Return the VM that stays in its place until this successor serves, if there is one."""
+    originals = (
+        vm for vm in context.by_phase.active if _successors(context).get(vm.name) is successor
+    )
+    return {vm.name for vm in originals if _waits_for_successor(context, vm, successor)}
 
 
 def _is_worse(context: PlanningContext, name: str, than: Member) -> bool:

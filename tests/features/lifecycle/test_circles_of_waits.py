@@ -1181,6 +1181,20 @@ def test_failed_successors_free_the_surge(surge: int | str) -> None:
     assert (web.images, web.zones) == ({"3.0.0": 3}, {"1": 1, "2": 1, "3": 1})
 
 
+def test_silent_successor_yields_to_original() -> None:
+    """An outdated successor that goes silent is deleted, because the VM that waits for it keeps `spare: Zone` in its place."""
+    update = quick(maxSurge=2, steps=[])
+    web = Web(replicas=2, spare="Zone", drain={"timeoutMinutes": 3}, update=update)
+    web.missing = 3
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.run(4)
+    set_health(web, vm(5), Health.UNKNOWN)
+    web.edit("3.0.0")
+    web.until(lambda: web.images == {"3.0.0": 3})
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
