@@ -209,10 +209,16 @@ def _only_failures_exceed_spec(plan: Plan, observed: Observed) -> bool:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
-    staying = [vm for vm in counted if classify(vm.instance, now) not in failures]
+    failed = {vm.name for vm in counted if classify(vm.instance, now) in failures}
+    staying = [vm for vm in counted if vm.name not in failed - _protected(plan)]
     left = Counter({pool: count.left for pool, count in plan.counts.items()})
     before, after = (Counter(vm.pool or "" for vm in vms) - left for vms in (counted, staying))
     return bool(left and before) and not after
+
+
+def _protected(plan: Plan) -> set[str | None]:
+    protections = {Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED}
+    return {one.instance for one in plan.blocked if one.reason in protections}
 
 
 def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
@@ -234,8 +240,7 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
-    protections = {Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED}
-    kept = {one.instance for one in plan.blocked if one.reason in protections}
+    kept = _protected(plan)
     # A quarantine deletes nothing, so a delete lock does not stop it.
     quarantined = _entering_quarantine(plan, observed)
     kept -= quarantined - {one.instance for one in plan.blocked if "ReadOnly" in one.detail}
