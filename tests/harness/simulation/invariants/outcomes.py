@@ -343,8 +343,16 @@ def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
         yield f"the warm VMs {sorted(running)} are not deallocated"
     wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
     is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
+    is_exact = is_exact and not (len(warm) < wanted and _fills_caps(it, wanted))
     if is_exact and not it.world.lasting.are_in_force and count is not None and len(warm) != wanted:
         yield f"pool {pool.name!r} wants {wanted} warm VMs and has {len(warm)}"
+
+
+def _fills_caps(it: Situation, warm: int) -> bool:
+    """Whether each open zone has as many VMs as it may have once this number of warm VMs is started."""
+    where, present = it.fleet.placement, Counter(vm.zone for vm in it.now.vms.values())
+    cap, zones = where.cap(len(it.now.members) + warm), set(where.zones) - where.excluded
+    return bool(cap and zones and all(present[zone] >= cap for zone in zones))
 
 
 def _is_full(it: Situation) -> bool:
