@@ -69,7 +69,7 @@ def _yields_to_second_try(context: PlanningContext, pool: str, origin: str) -> b
 
 def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
     """Return why a VM is not replaced: its successor is, or would be, where it weakens a promise."""
-    if not is_bound(context, member, reason):
+    if not is_bound(context, member, reason) or _has_taken_no_place(context, member):
         return None
     pool, origin = _place(context, member)
     if member.name in _successors(context):
@@ -86,6 +86,16 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     return _named_first(context, member) or context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
+    )
+
+
+def _has_taken_no_place(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM in doubt was created to replace one that still serves in its place."""
+    original = member.instance.tags.get(tags.REPLACES, "")
+    return (
+        original in kept_promises.being_replaced(context)
+        and context.health.get(original) is Answer.YES
+        and context.health[member.name] is not Answer.YES
     )
 
 

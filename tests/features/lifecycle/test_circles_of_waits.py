@@ -1195,6 +1195,21 @@ def test_silent_successor_yields_to_original() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
+def test_failed_successor_keeps_no_place() -> None:
+    """A successor that did not boot is not kept for `maxSkew` while its original serves, so the corrected rollout ends."""
+    web = Web(replicas=4, drain={"timeoutMinutes": 3}, update=quick(maxSurge="100%", steps=[]))
+    web.missing = 4
+    web.scenario(bad_templates=(BadTemplate(NEW, outcome=TemplateOutcome.PROVISIONING_FAILS),))
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("create")) >= 2)
+    web.run(1)
+    for serial in (1, 2, 4):
+        set_health(web, vm(serial), Health.UNKNOWN)
+    web.edit("3.0.0")
+    web.until(lambda: web.images == {"3.0.0": 4})
+    assert sorted(web.zones.values()) == [1, 1, 2]
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
