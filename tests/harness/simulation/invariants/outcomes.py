@@ -18,6 +18,7 @@ from controller.core.model.serials import serial_of
 from controller.core.protection.data_disks import has_data_disks
 from controller.core.rollout.image_history import order
 from controller.core.rollout.progress import Pause, State
+from controller.core.stateful.names import DiskName, Slot
 from controller.spec.values import Action, WhenUnsatisfiable
 from providers.base import Priority
 from providers.simulated.world import attachments
@@ -379,11 +380,17 @@ def _lacks_survivors(it: Situation) -> bool:
 
 def _has_disk_in_excluded_zone(it: Situation) -> bool:
     """Whether a disk ties its slot to a zone without new VMs. One that may be copied or given up does not."""
-    region, identity = it.world.region.world, it.fleet.identity
+    region, identity, ref = it.world.region.world, it.fleet.identity, it.fleet.ref
+    # The disks of a slot are created before its first VM is requested.
+    prepared = {
+        (ref.name, pool.name, str(number)): [(DiskName(Slot(pool.name, number), 0).id(ref), False)]
+        for pool, _, most in it.ranges
+        for number in range(1, most + 1)
+    }
     return any(
         attachments.stored(region, part.lower()).get("zones") == [zone]
-        for (name, pool, number), parts in it.world.checker.slot_parts.items()
-        if name == it.fleet.ref.name
+        for (name, pool, number), parts in (prepared | it.world.checker.slot_parts).items()
+        if name == ref.name
         for zone in it.fleet.placement.excluded
         if not (identity and identity.leaves(f"{pool}/{number}".lstrip("/"), zone))
         for part, _ in parts
