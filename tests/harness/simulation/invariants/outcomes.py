@@ -310,7 +310,7 @@ def _must_be_rolled_back(it: Situation, pool: Pool) -> bool:
 def _to_restart(it: Situation, pool: Pool) -> set[str]:
     """Return the members that ``rollout restart`` has yet to replace."""
     progress = it.now.rollout(pool)
-    oldest = progress.oldest if progress and progress.state is State.ROLLING else 0
+    oldest = progress.oldest if progress and progress.state in {State.ROLLING, State.DONE} else 0
     return {name for name in it.members_of(pool) if (serial_of(name) or 0) < oldest}
 
 
