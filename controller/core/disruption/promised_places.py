@@ -198,12 +198,14 @@ def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None
     """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
     pool = context.pools[member.name]
     leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
-    unsure = {member.name, *leaving} - _waiting_for(context, member)
+    kept = _waiting_for(context, member) | _judged_later(context, member, leaving)
+    unsure = {member.name, *leaving} - kept
     unsure.update(name for name in context.availability if _is_worse(context, name, member))
     if promise := kept_promises.needing_moves(
         context, pool, without=unsure, replaced={member.name}
     ):
-        words = f"it may work, so another VM must serve in its place first, to keep {promise}"
+        doubt = "" if context.health[member.name] is Answer.YES else "it may work, so "
+        words = f"{doubt}another VM must serve in its place first, to keep {promise}"
         return Blocked(Prevented.AVAILABILITY, words)
     return None
 
@@ -214,6 +216,17 @@ def _waiting_for(context: PlanningContext, successor: Member) -> set[str]:
         vm for vm in context.by_phase.active if _successors(context).get(vm.name) is successor
     )
     return {vm.name for vm in originals if _waits_for_successor(context, vm, successor)}
+
+
+def _judged_later(context: PlanningContext, member: Member, leaving: Collection[str]) -> set[str]:
+    """Return the later serving VMs that go only if the promises hold without this one. Otherwise two would keep each other."""
+    return {
+        vm.name
+        for vm in context.members_of(context.pools[member.name], context.by_phase.active)
+        if vm.name > member.name and vm.name in leaving and vm.name not in _successors(context)
+        if context.health[vm.name] is Answer.YES
+        if is_bound(context, vm, context.decisions.replacing[vm.name])
+    }
 
 
 def _is_worse(context: PlanningContext, name: str, than: Member) -> bool:

@@ -207,7 +207,7 @@ def moves(
     group = rule.promises.pools(survival)
     # The successor of another VM comes first, also in the pass in which that VM loses its turn.
     own = [vm for pool in group for vm in context.members_of(pool, by_phase.active)]
-    if any(vm.instance.tags.get(REPLACES) in marked for vm in own):
+    if any(vm.instance.tags.get(REPLACES) in marked for vm in own if vm.name not in marked):
         return
     helpers = find_helpers(context, own)
     for pool in sorted(group, key=lambda pool: pool is not shrinking):

@@ -1210,6 +1210,26 @@ def test_failed_successor_keeps_no_place() -> None:
     assert sorted(web.zones.values()) == [1, 1, 2]
 
 
+@pytest.mark.parametrize(
+    ("replicas", "then", "silent", "count"), [(4, 4, 7, 6), (5, 6, 11, 9), (2, 4, 6, 6)]
+)
+def test_marked_vms_do_not_keep_each_other(
+    replicas: int, then: int, silent: int, count: int
+) -> None:
+    """With `spare: Zone`, a corrected rollout ends after a successor has gone silent in a zone that is full for a while."""
+    update = quick(steps=[], maxSurge="100%")
+    web = Web(replicas=replicas, spare="Zone", drain={"timeoutMinutes": 3}, update=update)
+    web.missing = count
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.run(2)
+    web.fill(web.vms[vm(silent)].zone, minutes=45)
+    set_health(web, vm(silent), Health.UNKNOWN)
+    web.edit("3.0.0", replicas=then)
+    web.until(lambda: web.images == {"3.0.0": count}, minutes=300)
+    assert set(web.zones.values()) == {count // 3}
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
