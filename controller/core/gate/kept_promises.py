@@ -207,9 +207,11 @@ def moves(
     group = rule.promises.pools(survival)
     # The successor of another VM comes first, also in the pass in which that VM loses its turn.
     own = [vm for pool in group for vm in context.members_of(pool, by_phase.active)]
-    if any(vm.instance.tags.get(REPLACES) in marked for vm in own if vm.name not in marked):
+    successors = {vm.name for vm in own if vm.instance.tags.get(REPLACES) in marked}
+    if successors - marked:
         return
-    helpers = find_helpers(context, own)
+    # One that is marked itself may be waiting for the move, but still uses the surge.
+    helpers = find_helpers(context, own) | successors
     for pool in sorted(group, key=lambda pool: pool is not shrinking):
         room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
         surge = surge_for_moves(context, pool, helpers, created)
