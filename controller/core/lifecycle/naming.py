@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from itertools import chain, count, product, repeat
 from typing import TYPE_CHECKING
 
@@ -55,7 +56,7 @@ def creations(
             for member in (*deleted, *context.decisions.undeleted_failures)
             if context.pools[member.name] is pool and member.name in failed
         ]
-        marked = _without_successor(context, pool, active, len(choices.choices) - len(replaced))
+        marked = _without_successor(context, pool, active, choices.choices, len(replaced))
         is_special = any(choice.is_earlier or choice.is_move for choice in choices.choices)
         if not (replaced or marked or is_special):
             steps += _additions(context, pool, choices.choices, names)
@@ -197,9 +198,13 @@ def _lacking_substitutes(context: PlanningContext, pool: Pool, active: Sequence[
 
 
 def _without_successor(
-    context: PlanningContext, pool: Pool, active: Sequence[Member], created: int
+    context: PlanningContext,
+    pool: Pool,
+    active: Sequence[Member],
+    choices: Sequence[PlacementChoice],
+    failed: int,
 ) -> list[Member]:
-    """Return the VMs that are being replaced, have no successor yet, and may get one of the ``created`` VMs."""
+    """Return the VMs that are being replaced, have no successor yet, and may get one of the new VMs that ``failed`` ones leave."""
     replacing = context.decisions.replacing
     replaced = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in replacing}
     waiting = replacing.keys() - replaced
@@ -210,7 +215,23 @@ def _without_successor(
     occupied = {vm.name for vm in members} | (replaced - {None})
     substitutes = [vm for vm in marked if vm.instance.tags.get(REPLACES) in occupied]
     others = [vm for vm in marked if vm.instance.tags.get(REPLACES) not in occupied]
-    return others + substitutes[: max(0, created - len(others))]
+    unserved = _unserved_domains(context, pool, choices)
+    suited = [vm for vm in others if context.topology.domain_of(vm) not in unserved]
+    unsuited = [vm for vm in others if context.topology.domain_of(vm) in unserved]
+    not_waited_for = max(0, len(choices) - failed - len(others)) + len(unsuited)
+    return suited + substitutes[:not_waited_for] + unsuited
+
+
+def _unserved_domains(
+    context: PlanningContext, pool: Pool, choices: Sequence[PlacementChoice]
+) -> set[str]:
+    """Return the domains in which VMs wait for a successor, and each of the new VMs would weaken a promise as that."""
+    awaited, targets = context.decisions.awaited, {choice.cell.domain for choice in choices}
+    if awaited is None:
+        return set()
+    breaks = partial(awaited.promises.broken_by_move, awaited.counts, pool.name)
+    origins = set(awaited.origins_of(pool.name))
+    return {origin for origin in origins if all(breaks(origin, target) for target in targets)}
 
 
 def reserve(context: PlanningContext, creates: Sequence[Create]) -> Reservation:

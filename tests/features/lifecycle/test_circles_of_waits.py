@@ -1230,6 +1230,21 @@ def test_marked_vms_do_not_keep_each_other(
     assert set(web.zones.values()) == {count // 3}
 
 
+@pytest.mark.parametrize(("replicas", "silent"), [(3, 6), (4, 7)])
+def test_new_vm_succeeds_one_it_suits(replicas: int, silent: int) -> None:
+    """A VM that is created while the zone of a silent one is full does not become the successor of that one, which would stall both."""
+    web = Web(replicas=replicas, spare="Zone", update=quick(steps=[], maxSurge="100%"))
+    web.missing = 6
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.run(2)
+    web.fill(web.vms[vm(silent)].zone, minutes=45)
+    set_health(web, vm(silent), Health.UNKNOWN)
+    web.edit("3.0.0", replicas=4)
+    web.until(lambda: web.images == {"3.0.0": 6}, minutes=300)
+    assert web.zones == {"1": 2, "2": 2, "3": 2}
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
