@@ -311,7 +311,10 @@ def _to_restart(it: Situation, pool: Pool) -> set[str]:
     """Return the members that ``rollout restart`` has yet to replace."""
     progress = it.now.rollout(pool)
     oldest = progress.oldest if progress and progress.state in {State.ROLLING, State.DONE} else 0
-    return {name for name in it.members_of(pool) if (serial_of(name) or 0) < oldest}
+    is_done = progress is not None and progress.state is State.DONE
+    left_alone = it.world.checker.adopted if is_done and not it.fleet.replaces_adopted else ()
+    members = it.members_of(pool).keys() - left_alone
+    return {name for name in members if (serial_of(name) or 0) < oldest}
 
 
 def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
