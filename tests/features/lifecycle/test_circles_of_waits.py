@@ -1213,9 +1213,7 @@ def test_failed_successor_keeps_no_place() -> None:
 @pytest.mark.parametrize(
     ("replicas", "then", "silent", "count"), [(4, 4, 7, 6), (5, 6, 11, 9), (2, 4, 6, 6)]
 )
-def test_marked_vms_do_not_keep_each_other(
-    replicas: int, then: int, silent: int, count: int
-) -> None:
+def test_rollout_outlasts_a_full_zone(replicas: int, then: int, silent: int, count: int) -> None:
     """With `spare: Zone`, a corrected rollout ends after a successor has gone silent in a zone that is full for a while."""
     update = quick(steps=[], maxSurge="100%")
     web = Web(replicas=replicas, spare="Zone", drain={"timeoutMinutes": 3}, update=update)
@@ -1243,6 +1241,24 @@ def test_new_vm_succeeds_one_it_suits(replicas: int, silent: int) -> None:
     web.edit("3.0.0", replicas=4)
     web.until(lambda: web.images == {"3.0.0": 6}, minutes=300)
     assert web.zones == {"1": 2, "2": 2, "3": 2}
+
+
+def test_marked_vms_do_not_keep_each_other() -> None:
+    """Of two marked VMs in a zone that can spare only one, one goes at once, so the rollout ends within an hour."""
+    update = quick(steps=[], maxSurge="100%", maxUnavailable=1)
+    web = Web(replicas=4, spare="Zone", drain={"timeoutMinutes": 3}, update=update)
+    web.missing = 8
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.run(2)
+    web.fill("1", minutes=25)
+    web.run(2)
+    set_health(web, vm(8), Health.UNKNOWN)
+    web.edit("3.0.0", replicas=5)
+    web.run(9)
+    web.ask(vm(10))
+    web.converge(60)
+    assert sorted(web.zones.values()) == [2, 3, 3]
 
 
 def test_silent_vm_waits_for_a_shared_surge() -> None:
