@@ -219,7 +219,10 @@ def _waiting_for(context: PlanningContext, successor: Member) -> set[str]:
 
 
 def _judged_later(context: PlanningContext, member: Member, leaving: Collection[str]) -> set[str]:
-    """Return the later serving VMs that go only if the promises hold without this one. Otherwise two would keep each other."""
+    """Return the marked VMs with higher names that count as staying. If two counted each other as gone, neither could go.
+
+    That is safe because each of these counts this VM as gone, and is deleted only if the promises hold without both.
+    """
     return {
         vm.name
         for vm in context.members_of(context.pools[member.name], context.by_phase.active)

@@ -215,6 +215,7 @@ def _without_successor(
     occupied = {vm.name for vm in members} | (replaced - {None})
     substitutes = [vm for vm in marked if vm.instance.tags.get(REPLACES) in occupied]
     others = [vm for vm in marked if vm.instance.tags.get(REPLACES) not in occupied]
+    # A VM whose promises no new VM would keep comes last, and leaves its turn to a substitute.
     unserved = _unserved_domains(context, pool, choices)
     suited = [vm for vm in others if context.topology.domain_of(vm) not in unserved]
     unsuited = [vm for vm in others if context.topology.domain_of(vm) in unserved]
