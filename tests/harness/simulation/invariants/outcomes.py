@@ -112,14 +112,14 @@ class Situation:
 
     @cached_property
     def outdated(self) -> set[str]:
-        """The members that a rollout has to change."""
+        """The members that a rollout has to change. One that has joined from another pool may differ only by its size."""
         return {
             name
             for pool in self.fleet.pools
             for name, vm in self.members_of(pool).items()
             if self.fleet.update.rolling
             if self.fleet.replaces_adopted or name not in self.world.checker.adopted
-            if version_of(vm) != version_in(pool)
+            if version_of(vm) != version_in(pool) or vm.size not in {one.name for one in pool.sizes}
         }
 
     @property
@@ -322,7 +322,7 @@ def _unfinished_rollout(it: Situation, pool: Pool) -> Iterator[str]:
         return
     members, progress = it.members_of(pool), it.now.rollout(pool)
     for name in sorted(members.keys() & it.outdated):
-        yield f"{name} runs {version_of(members[name])}"
+        yield f"{name} runs {version_of(members[name])} on {members[name].size}"
     for name in sorted(members.keys() - it.world.checker.adopted):
         if not it.fleet.tags.items() <= members[name].tags.items():
             yield f"{name} lacks tags of the spec"
