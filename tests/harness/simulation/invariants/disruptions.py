@@ -189,8 +189,7 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         # As in I10, a pool that needs the room of another gets it early.
         least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
-        records = one.moments[0].disruption_records
-        worked_on = sum(_is_working(records.get(name)) for name in one.taken)
+        worked_on = sum(_follows_scale_in(one.moments[0], name) for name in one.taken)
         least -= min(worked_on, len(excused) + max(1, limits.missing))
         # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
         return least - len(excused) * (tags.REPLACES in one.vm.tags)
@@ -263,6 +262,13 @@ def _is_left_by_rollback(fleet: Fleet, pool: Pool, moment: Moment, vm: InstanceR
         and version_of(vm) == version_in(pool)
         and vm.life.phase is Phase.DEGRADED
     )
+
+
+def _follows_scale_in(start: Moment, name: str) -> bool:
+    """Whether a pass that takes a VM judges that after its scale-in. A VM that a person has taken out before is just missing."""
+    record = start.disruption_records.get(name)
+    is_asked = record is not None and record.reason is Reason.ASKED and not record.waits
+    return _is_working(record) or (is_asked and name in start.serving)
 
 
 def _is_substitute(moment: Moment, name: str) -> bool:
