@@ -47,7 +47,8 @@ def replacement_obstacle(context: PlanningContext, one: Candidate) -> Blocked | 
     if context.topology.domain_of(one.member) in context.topology.eligible:
         return None
     if zone := bound_zone(context.fleet, one.member.instance):
-        return Blocked(Prevented.SLOT, unusable_zone(zone), one.member.name)
+        words = unusable_zone(zone, context.fleet.lost_zones)
+        return Blocked(Prevented.SLOT, words, one.member.name)
     # A VM that is down is no loss, and its slot may get what room there is.
     is_down = context.health[one.member.name] is Answer.NO
     why = "" if is_down else _why_no_room(context)

@@ -221,4 +221,4 @@ def _of_zones(context: PlanningContext, inventory: Inventory) -> Iterator[str]:
     if len(zones) > 1:
         yield f"its disks are in the zones {' and '.join(zones)}, and a VM needs all of them in one"
     elif zones and zones[0] not in context.topology.eligible:
-        yield unusable_zone(zones[0])
+        yield unusable_zone(zones[0], context.fleet.lost_zones)

@@ -150,8 +150,14 @@ def zone_of_disk(instance: Instance, disk: DiskName) -> str | None:
     return None if is_redundant else instance.zone
 
 
-def unusable_zone(zone: str) -> str:
+def unusable_zone(zone: str, lost_zones: frozenset[str] = frozenset()) -> str:
     """Say that the disks of a slot are in a zone without new VMs, and what to do."""
+    if zone in lost_zones:
+        return (
+            f"its disks are in zone {zone}, which is in identity.lostZones; take it out there, "
+            "set identity.otherZone to Snapshot to copy them, "
+            "or add the slot to identity.startEmpty for empty disks"
+        )
     return (
         f"its disks are in zone {zone}, where no VM may be created; allow that zone, "
         "or add it to identity.lostZones and set identity.otherZone to Snapshot"

@@ -210,6 +210,20 @@ def test_size_must_exist_in_the_zone() -> None:
     assert f"its disks are in zone {kept.zone}" in web.blocked
 
 
+@pytest.mark.parametrize("has_vm", [True, False])
+def test_remedy_for_disks_in_a_lost_zone(has_vm: bool) -> None:
+    """A slot that may not leave a lost zone names what the spec still lacks, and moves when it has that."""
+    web = SlotFleet()
+    first = web.slots["1"]
+    if not has_vm:
+        web.by_hand(first.name, SingleDelete())
+    web.edit(identity={"lostZones": [first.zone]})
+    web.run(10)
+    assert "which is in identity.lostZones; take it out there, set identity.other" in web.blocked
+    web.edit(identity={"lostZones": [first.zone], "otherZone": "Snapshot"})
+    web.until(lambda: len(web.serving) == 3 and web.slots["1"].zone != first.zone)
+
+
 def test_locks_on_disks_are_respected() -> None:
     """A lock on a disk keeps its VM, and a ReadOnly lock keeps its slot without one."""
     web = SlotFleet()
