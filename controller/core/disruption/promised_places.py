@@ -83,10 +83,12 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
             return found or _lacks_move(context, member)
     if _has_protected_helper(context, member) and not _weakened_by_helper(context, member):
         return None
-    return _named_first(context, member) or context.cached(
+    found = _named_first(context, member) or context.cached(
         (obstacle, pool, origin, member.instance.priority),
         lambda facts: _waits_for_helpers(facts, member) or _without_place(facts, member),
     )
+    is_marked = member.name in kept_promises.being_replaced(context)
+    return found if found or is_marked else _weakened_by_helper(context, member)
 
 
 def _has_taken_no_place(context: PlanningContext, member: Member) -> bool:
@@ -379,7 +381,8 @@ def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | N
         return None
     target = context.topology.domain_of(helper)
     promise = _promises(context).broken_by_move(_lasting(context), pool, origin, target)
-    words = f"it may work, and {helper.name} would weaken {promise} in its place"
+    doubt = "" if context.health[member.name] is Answer.YES else "it may work, and "
+    words = f"{doubt}{helper.name} would weaken {promise} in its place"
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
 
 

@@ -1156,3 +1156,28 @@ def test_closed_vm_keeps_its_zone() -> None:
     web.fill(web.vms[vm(4)].zone, minutes=40)
     web.run(150)
     assert web.zones == EVEN
+
+
+def test_successor_that_fills_a_lost_place() -> None:
+    """A VM whose successor has made up for a lost VM of its zone is not marked again and again, and is replaced in its turn."""
+    web = Web(replicas=7, update=quick(maxSurge=2))
+    ((fullest, _),) = web.zones.most_common(1)
+    waiting, lost, _ = (name for name, found in web.vms.items() if found.zone == fullest)
+    first, broken, *_ = (name for name, found in web.vms.items() if found.zone != fullest)
+    web.missing = 2
+    set_health(web, broken, Health.UNHEALTHY)
+    web.ask(first)
+    web.until(lambda: vm(8) in web.serving)
+    web.fill(fullest)
+    web.ask(waiting)
+    web.until(lambda: len(web.serving) == 8)
+    web.fill()
+    web.region.delete_one(web.fleet.ref, lost)
+    web.run(10)
+    web.forget()
+    web.run(20)
+    assert all(done.disruption_records.keys() == {first} for done in web.passes)
+    set_health(web, broken, Health.HEALTHY)
+    web.converge()
+    assert not {first, waiting} & web.vms.keys()
+    assert sorted(web.zones.values()) == [2, 2, 3]
