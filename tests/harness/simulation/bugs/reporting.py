@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
+from controller.core import plan
 from controller.core.acceptance import claims
 from controller.core.acceptance.accepted_specs import Freeze, FreezeReason
 from controller.core.autoscale import schedules
@@ -138,6 +139,11 @@ BUGS: Mapping[str, Bug] = {
     "freeze-not-reported": Bug(
         "a freeze by the source is not reported",
         ((conditions, "_frozen", lambda *_: ()),),
+    ),
+    "approval-not-reported": Bug(
+        "a fleet that waits for an approval is not reported as stalled, as if its surplus left by itself",
+        ((plan, "surplus_is_leaving", lambda *_: True),),
+        breaks=("I21",),
     ),
     "stalled-during-progress": Bug(
         "a fleet is reported as stalled while a VM waits for its successor",
