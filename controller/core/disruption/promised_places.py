@@ -197,7 +197,9 @@ def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
 
 
 def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None:
-    """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
+    """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one. None counts on a helper."""
+    if member.name in kept_promises.find_helpers(context, context.by_phase.active):
+        return None
     pool = context.pools[member.name]
     leaving = context.decisions.replacing.keys() & kept_promises.being_replaced(context)
     kept = _waiting_for(context, member) | _judged_later(context, member, leaving)

@@ -1181,3 +1181,22 @@ def test_successor_that_fills_a_lost_place() -> None:
     web.converge()
     assert not {first, waiting} & web.vms.keys()
     assert sorted(web.zones.values()) == [2, 2, 3]
+
+
+@pytest.mark.parametrize(("replicas", "unavailable"), [(3, 0), (2, 1)])
+def test_rollback_of_silent_vms_in_a_grown_fleet(replicas: int, unavailable: int) -> None:
+    """If a fleet grows with an image that never reports, the rollback deletes the silent successors first and keeps the spare zone."""
+    update = quick(steps=[], maxSurge="50%", maxUnavailable=unavailable)
+    web = Web(replicas=replicas, spare="Zone", drain={"timeoutMinutes": 2}, update=update)
+    proven, web.missing = web.serving, 3
+
+    def is_rolled_back() -> bool:
+        for name in (name for name, found in web.vms.items() if found.image_version == NEW):
+            set_health(web, name, Health.UNKNOWN)
+        return web.rollout.state == "RolledBack" and web.last.settled and not web.images[NEW]
+
+    web.edit(NEW, replicas=replicas + 2)
+    web.until(is_rolled_back, 70)
+    assert proven <= web.serving
+    assert not web.sent("restore")
+    assert len(web.serving) - max(web.zones.values()) == replicas + 2
