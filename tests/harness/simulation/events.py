@@ -516,6 +516,8 @@ class Events:
     def _resume(self, ref: ScaleSetRef) -> None:
         """Like the action, leave the name of the fleet. Otherwise a daemon takes the pause for lost, and writes it again."""
         self._paused.discard(ref.name)
+        if ref.id.lower() not in self._world.region.world.sets:
+            return
         if tags.FLEET not in self._world.checker.tags_of(ref):
             self._write(ref, tags.FLEET, ref.name)
         self._write(ref, tags.PAUSE, "")
