@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.cost.planning import replacement_obstacle, shortage, successor_obstacle
 from controller.core.disruption import (
+    drain_hooks,
     maintenance,
     operations,
     outdated,
@@ -181,6 +182,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible and candidate.is_imminent and not (was_sent or has_begun or is_draining),
         reason is Reason.ASKED,
         is_possible and candidate.is_imminent,
+        has_begun and drain_hooks.may_hide_result(context, member),
         replaces_broken_vm and not is_busy,
         completes_request,
         continues_drain and not erases_repair,

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import key_of, read_records
+from controller.core.disruption.candidate import present_records
+from controller.core.disruption.disruption_records import SETTLE_TIME, key_of, read_records
 from controller.core.disruption.pace import read_pace
 from controller.core.model import roles
+from controller.core.model.availability import Phase
 from controller.core.model.tags import VALUE_LIMIT
+from controller.core.rollout.failures import grace_period
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -37,6 +40,18 @@ def awaits_cancel(context: PlanningContext, member: Member, record: DisruptionRe
     """Whether a VM runs after its request, and no pass has begun to undo its drain. Until then a hook may make its probe fail."""
     is_back = record.is_back_but_drained(member.instance, context.now)
     return is_back and bool(to_cancel(context, member))
+
+
+def may_hide_result(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM may fail its probe after its request only because ``Cancel`` has not reopened it yet."""
+    record = present_records(context).get(member.name)
+    is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
+    if not (is_unhealthy and record and record.acted_at and to_cancel(context, member)):
+        return False
+    # The time of the failure starts again until ``Cancel`` is sent.
+    since = max(context.since(member), record.acted_at + SETTLE_TIME)
+    is_in_grace = record.is_requested and context.now < since + grace_period(context.fleet)
+    return is_in_grace or awaits_cancel(context, member, record)
 
 
 def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord]) -> Iterator[str]:

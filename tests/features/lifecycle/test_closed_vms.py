@@ -403,3 +403,32 @@ def test_degraded_vm_beside_a_silent_pool() -> None:
     web.edit(**with_agent(a=2, b=2))
     web.run(60)
     assert web.kinds(vm(1)) == ["drain", "delete"]
+
+
+@pytest.mark.parametrize("new_processes", [False, True])
+@pytest.mark.parametrize(("replicas", "work"), [(1, "repair"), (3, "repair"), (3, "operation")])
+def test_rollout_awaits_cancel_after_a_restart(
+    replicas: int, work: str, *, new_processes: bool
+) -> None:
+    """A rollout that begins during a restart does not take the VM for broken while its hook makes the probe fail."""
+    repair = {"graceMinutes": 3, "actions": ["Restart"]}
+    web = ClosingFleet(replicas=replicas, update=quick(), repair=repair)
+    if work == "repair":
+        web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, cured_by=Cure.RESTART))
+    else:
+        web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.edit(NEW)
+    web.until(lambda: (new_processes and web.new_process()) or vm(1) in web.serving, minutes=15)
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+def test_rollout_replaces_what_a_restart_left_broken() -> None:
+    """A VM that still fails its probe a grace period after `Cancel` gives way to the rollout, without another attempt of the repair."""
+    repair = {"graceMinutes": 3, "actions": ["Restart", "Redeploy"]}
+    web = ClosingFleet(update=quick(), repair=repair)
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
+    web.until(lambda: web.sent("restart"))
+    web.edit(NEW)
+    web.until(lambda: vm(1) in web.names("delete"), minutes=12)
+    assert "redeploy" not in web.kinds(vm(1))

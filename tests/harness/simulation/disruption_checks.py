@@ -550,10 +550,7 @@ class DisruptionChecker(InvariantChecker):
         if vm is None or pool_of(fleet, vm) is None or fleet.absent:
             return None
         # In a zone that a person has given up, a VM without a power state counts as off: docs/concepts/stateful.md.
-        seems_off = is_in_lost_zone(fleet, vm) and self.world.actors.rare.hides_power(
-            name, moments[0].at
-        )
-        if seems_off or self.world.hooks.hides_recovery(name):
+        if is_in_lost_zone(fleet, vm) and self.world.actors.rare.hides_power(name, moments[0].at):
             moments = [replace(at, proven=at.proven - {name}) for at in moments]
         return Disruption(vm, action, reason, fewest, moments, frozenset(taken))
 

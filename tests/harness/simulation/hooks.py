@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from providers.base import Health
-from providers.simulated.world import health
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault, Hooks
 from tests.harness.simulation.process import PROCESS
@@ -34,17 +33,12 @@ class SimulatedHooks:
         self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
         self._closed: set[str] = set()
-        self._drained_while_broken: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
         self.cleaned_up: set[str] = set()
 
     def is_closed(self, name: str) -> bool:
         """Whether a hook has closed a VM for new jobs."""
         return name in self._closed
-
-    def hides_recovery(self, name: str) -> bool:
-        """Whether a VM was broken when its hook was first called, and that hook has made its probe fail ever since."""
-        return self._world.options.hooks_fail_probe and name in self._drained_while_broken
 
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation in which the drained VMs fail their probes, if the hooks of this run work like that."""
@@ -62,7 +56,6 @@ class SimulatedHooks:
         """Undo what hooks have done to the VM of this name."""
         self.drained.pop(name, None)
         self._closed.discard(name)
-        self._drained_while_broken.discard(name)
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
@@ -91,8 +84,6 @@ class SimulatedHooks:
         elif kind is Hooks.FAILING or (kind is Hooks.FLAKY and world.rng.random() < 0.5):
             result = HookResult.FAILED
         if call.phase is HookPhase.DRAIN:
-            if call.member not in self.drained and self._is_unhealthy(fleet, call.member):
-                self._drained_while_broken.add(call.member)
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
@@ -102,10 +93,3 @@ class SimulatedHooks:
         world.record.hit(f"hook {call.phase} {result}")
         world.record.line(world.now, "hook", call.phase, call.member, result)
         return result
-
-    def _is_unhealthy(self, fleet: Fleet, name: str) -> bool:
-        world = self._world
-        vm = world.checker.record(fleet.ref, name)
-        return (
-            vm is not None and health.of(vm, world.region.scenario, world.now) is Health.UNHEALTHY
-        )
