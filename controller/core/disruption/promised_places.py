@@ -197,7 +197,8 @@ def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
 
 
 def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None:
-    """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one. None counts on a helper."""
+    """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
+    # No promise counts on a helper.
     if member.name in kept_promises.find_helpers(context, context.by_phase.active):
         return None
     pool = context.pools[member.name]

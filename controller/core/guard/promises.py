@@ -137,7 +137,12 @@ def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     # The VMs of other pools in a domain may be those that leave.
     kept = (vm for vm in _of_pool(vms, pool) if vm.is_normal and not fleet.scale_in.names(vm.name))
     marked = _marked(observed)
-    present = _spread(fleet, (vm for vm in kept if vm.name not in marked))
+    # A VM that was created for one which stays is deleted wherever it is.
+    staying = {vm.name for vm in vms} - marked
+    placed = (
+        vm for vm in kept if vm.name in staying and vm.instance.tags.get(REPLACES) not in staying
+    )
+    present = _spread(fleet, placed)
     new = Counter(
         step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name
     )

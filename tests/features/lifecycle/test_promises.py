@@ -1200,3 +1200,24 @@ def test_rollback_of_silent_vms_in_a_grown_fleet(replicas: int, unavailable: int
     assert proven <= web.serving
     assert not web.sent("restore")
     assert len(web.serving) - max(web.zones.values()) == replicas + 2
+
+
+@pytest.mark.parametrize(("silent", "drain"), [((6, 9), {"timeoutMinutes": 2}), ((6, 8, 9), None)])
+def test_move_into_the_zone_of_a_helper(silent: tuple[int, ...], drain: Any) -> None:
+    """After an undone image, the guard lets a move go to a zone whose only other VM beyond the promise is a surplus successor."""
+    update = quick(steps=[], maxSurge="50%", maxUnavailable=1)
+    web = Web(spare="Zone", drain=drain, update=update)
+    web.missing = 3
+
+    def silence() -> None:
+        for name in web.vms.keys() & map(vm, silent):
+            set_health(web, name, Health.UNKNOWN)
+
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    web.edit(replicas=4)
+    silence()
+    web.run(1)
+    web.edit(OLD)
+    web.until(lambda: silence() or web.last.converged)
+    assert (web.zones, web.images) == (EVEN, {OLD: 6})
