@@ -115,7 +115,11 @@ def notes(context: PlanningContext, draft: PlanDraft) -> Iterator[str]:
             elif one.used_by:
                 yield f"slot {key} waits until {one.name} is detached from {one.used_by.rpartition('/')[2]}"
     identity = context.fleet.identity
-    taken = (slot_of(context.fleet.ref, one.instance) for one in context.by_phase.active)
+    # A VM in a lost zone is what the consent is for.
+    staying = (
+        vm for vm in context.by_phase.active if vm.instance.zone not in context.fleet.lost_zones
+    )
+    taken = (slot_of(context.fleet.ref, vm.instance) for vm in staying)
     for slot in sorted(filter(None, taken)) if identity and identity.start_empty else ():
         if inventory.may_start_empty(context, slot):
             yield f"slot {slot.key} has a VM; remove it from identity.startEmpty, or a lost disk is replaced by an empty one"

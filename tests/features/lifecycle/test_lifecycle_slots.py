@@ -224,6 +224,15 @@ def test_remedy_for_disks_in_a_lost_zone(has_vm: bool) -> None:
     web.until(lambda: len(web.serving) == 3 and web.slots["1"].zone != first.zone)
 
 
+def test_consent_is_kept_until_the_slot_moves() -> None:
+    """A slot in `startEmpty` is not told to leave that list while its VM is in the lost zone."""
+    web = SlotFleet(drain={"timeoutMinutes": 10})
+    lost = web.slots["1"].zone
+    web.edit(identity={"lostZones": [lost], "startEmpty": ["1"]})
+    web.run(5)
+    assert (web.slots["1"].zone, "remove it from" in web.said) == (lost, False)
+
+
 def test_locks_on_disks_are_respected() -> None:
     """A lock on a disk keeps its VM, and a ReadOnly lock keeps its slot without one."""
     web = SlotFleet()
