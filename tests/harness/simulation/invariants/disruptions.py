@@ -189,8 +189,10 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         # As in I10, a pool that needs the room of another gets it early.
         least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
-        worked_on = sum(_follows_scale_in(one.moments[0], name) for name in one.taken)
-        least -= min(worked_on, len(excused) + max(1, limits.missing))
+        start, missing = one.moments[0], max(1, limits.missing)
+        worked_on = sum(_is_working(start.disruption_records.get(name)) for name in one.taken)
+        by_people = sum(_is_taken_for_person(start, name) for name in one.taken)
+        least -= max(min(worked_on, len(excused) + missing), min(worked_on + by_people, missing))
         # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
         return least - len(excused) * (tags.REPLACES in one.vm.tags)
     actions = (
@@ -264,11 +266,11 @@ def _is_left_by_rollback(fleet: Fleet, pool: Pool, moment: Moment, vm: InstanceR
     )
 
 
-def _follows_scale_in(start: Moment, name: str) -> bool:
-    """Whether a pass that takes a VM judges that after its scale-in. A VM that a person has taken out before is just missing."""
+def _is_taken_for_person(start: Moment, name: str) -> bool:
+    """Whether a pass takes a VM that a person wants out of service. One that was out before is just missing."""
     record = start.disruption_records.get(name)
     is_asked = record is not None and record.reason is Reason.ASKED and not record.waits
-    return _is_working(record) or (is_asked and name in start.serving)
+    return is_asked and not _is_working(record) and name in start.serving
 
 
 def _is_substitute(moment: Moment, name: str) -> bool:
