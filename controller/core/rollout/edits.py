@@ -58,7 +58,7 @@ def _for_adopted(
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
     key, version = key_of_pool(pool.name), versions.version_of(pool)
-    before = inherited(context, pool, known) or known.get(key)
+    before = inherited(context, pool, known) or _with_joined(context, pool, known)
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
         # If no pool is on record, one without VMs may have had the edit of the others.
@@ -253,6 +253,18 @@ def inherited(
             return replace(former, pause=own.pause, is_pause_assumed=own.is_pause_assumed)
         return former
     return None
+
+
+def _with_joined(
+    context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
+) -> Progress | None:
+    """Return the record of a pool. If it keeps its own rollout when VMs of other sizes join it, that is for these too."""
+    own, version = known.get(key_of_pool(pool.name)), versions.version_of(pool)
+    if own is None or own.state is State.IDLE or not _has_only_joined(context, pool, known):
+        return own
+    removed = _removed_pools(context, known).values()
+    is_renamed = any(versions.has_digest(version, former.target) for former in removed)
+    return own if is_renamed else skipped_sizes.with_present(context, pool, own)
 
 
 def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> dict[str, Progress]:

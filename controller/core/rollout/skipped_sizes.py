@@ -34,6 +34,16 @@ def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
     )
 
 
+def with_present(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Add the active VMs whose size is not listed."""
+    recorded = (
+        vm for vm in _set_aside(context, pool) if progress.has_skipped(serial_of(vm.name) or 0)
+    )
+    return replace(
+        progress, skipped=_ranges(context, pool, (*members.active(context, pool), *recorded))
+    )
+
+
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Forget the VMs that have a listed size by now. A short list alone changes nothing."""
     present = (

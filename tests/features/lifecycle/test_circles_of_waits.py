@@ -30,7 +30,7 @@ from providers.simulated.world.scenario import (
 )
 from tests.features.lifecycle.test_lifecycle_cases_templates import LARGE, resize
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
 from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, set_health
 from tests.harness.thorough import one_in
@@ -1273,3 +1273,24 @@ def test_silent_vm_waits_for_a_shared_surge() -> None:
     silence_one_elsewhere(web)
     web.converge(240)
     assert web.images == {NEW: 6}
+
+
+@pytest.mark.parametrize("images", [[NEW], [NEW, OLD]])
+@pytest.mark.parametrize("had_vm", [False, True])
+def test_vms_joining_edited_pool_get_replaced(images: list[str], *, had_vm: bool) -> None:
+    """The VMs of a removed pool get the size of the empty pool that they join, also if that has had a rollout or an undone edit."""
+    small = {"name": "small", "replicas": 2, "sizes": ["Standard_D2s_v5"]}
+    small["template"] = template(images[-1])
+    large = {"name": "large", "replicas": int(had_vm), "sizes": ["Standard_E2s_v5"]}
+    spec = pools() | {"pools": [small, large | {"template": template()}]}
+    web = RunningFleet(update=quick(), **spec)
+    web.missing = 2
+    for image in images:
+        large["template"] = template(image)
+        web.edit(pools=[small, large])
+        web.converge()
+    web.edit(pools=[small, large | {"replicas": 0}])
+    web.run(5)
+    web.edit(pools=[large | {"replicas": 2}])
+    web.converge(60)
+    assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
