@@ -48,11 +48,16 @@ def read_pools(
 ) -> dict[str, Pool]:
     """Return the pool of each VM by VM name. The defaults are the members and the time of the observation."""
     members = observed.owned if members is None else members
-    return assign_pools(fleet, members, now or observed.observed_at, awaiting_quarantine(observed))
+    leaving = awaiting_quarantine(observed)
+    return assign_pools(fleet, members, now or observed.observed_at, leaving, observed.with_role)
 
 
 def assign_pools(
-    fleet: Fleet, members: Sequence[Member], now: datetime, leaving: Collection[str] = ()
+    fleet: Fleet,
+    members: Sequence[Member],
+    now: datetime,
+    leaving: Collection[str] = (),
+    with_role: Sequence[Member] = (),
 ) -> dict[str, Pool]:
     """Return the pool of each VM by VM name. VMs that belong to no pool are missing."""
     by_name = {pool.name: pool for pool in fleet.pools}
@@ -67,6 +72,7 @@ def assign_pools(
     )
     originals = _originals([one for one in members if _is_active(one, now)])
     assignment = _Assignment(fleet, tagged, members, now, additional=originals)
+    assignment.note_with_role(with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
     for member in (one for one in active if one.name in originals):
@@ -193,6 +199,13 @@ class _Assignment:
                 self._origins[name].add(_Origin(former, member.fingerprint))
                 self._sizes[name].add(member.instance.size.lower())
                 self._lacking[name] -= _counts(member, now) and member.name not in additional
+
+    def note_with_role(self, members: Sequence[Member]) -> None:
+        """A pool is not new if warm, kept or quarantined VMs were created in it."""
+        for member in members:
+            if member.pool in self._sizes and FORMER_POOL not in member.instance.tags:
+                self._templates[member.pool].add(member.fingerprint)
+                self._sizes[member.pool].add(member.instance.size.lower())
 
     def distribute(self, members: Sequence[Member]) -> None:
         """Assign VMs that take a place each."""

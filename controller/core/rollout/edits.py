@@ -274,15 +274,9 @@ def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> d
 
 
 def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:
-    """Whether a pool was empty until VMs came from one that has just been removed. For them, it is like a renamed pool.
-
-    As for the joining itself, a pool with only warm, kept or quarantined VMs is empty.
-    """
-    removed, observed = _removed_pools(context, known), context.observed
-    if not removed:
-        return False
-    own = [vm for vm in observed.owned if context.pool_of(vm) is pool]
-    own = own or [vm for vm in observed.with_role if context.pool_of(vm) is pool]
+    """Whether a pool was empty until VMs came from one that has just been removed. For them, it is like a renamed pool."""
+    removed = _removed_pools(context, known)
+    own = [vm for vm in context.observed.managed if context.pool_of(vm) is pool] if removed else []
     former = (vm.instance.tags.get(FORMER_POOL) if vm.pool == pool.name else vm.pool for vm in own)
     return bool(own) and all(name and key_of_pool(name) in removed for name in former)
 

@@ -36,7 +36,7 @@ from tests.features.lifecycle.test_lifecycle_rollback import UnreadableStore
 from tests.harness.builders import NOW
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.fakes.emulated_azure import EmulatedCloud
-from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
+from tests.harness.running_fleet import NEW, OLD, SIZES, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 from tests.harness.thorough import one_in
 
@@ -466,3 +466,16 @@ def test_unreadable_store_stalls_no_warm_pool() -> None:
     assert ("TemplateUnknown" in web.waits, web.stalled) == (True, None)
     web.services = working
     web.until(lambda: web.deallocated)
+
+
+def test_pool_with_warm_vms_is_not_new() -> None:
+    """A VM of a removed pool with another image does not join a pool that has only warm VMs. It waits for an approval, and they stay."""
+    old = {"name": "old", "autoscale": autoscale(1, 1), "sizes": SIZES, "template": template(NEW)}
+    rules = autoscale(0, 3, warm={"members": 2})
+    idle = {"name": "idle", "autoscale": rules, "sizes": SIZES, "template": template()}
+    web = ScalingFleet(0, **pools() | {"pools": [old, idle]}, update=quick())
+    web.run(45)
+    assert len(web.deallocated) == 2
+    web.edit(pools=[idle | {"autoscale": rules | {"minReplicas": 1}}])
+    web.run(40)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
