@@ -48,10 +48,12 @@ def may_hide_result(context: PlanningContext, member: Member) -> bool:
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
     if not (is_unhealthy and record and record.acted_at and to_cancel(context, member)):
         return False
-    # The time of the failure starts again until ``Cancel`` is sent.
-    since = max(context.since(member), record.acted_at + SETTLE_TIME)
-    is_in_grace = record.is_requested and context.now < since + grace_period(context.fleet)
-    return is_in_grace or awaits_cancel(context, member, record)
+    # The time of the failure starts again until ``Cancel`` is sent. One that is new afterwards has another cause, or is not stored.
+    failed_at = context.since(member)
+    if not record.is_requested or not (record.has_no_traffic or failed_at < context.now):
+        return False
+    ends = max(failed_at, record.acted_at + SETTLE_TIME) + grace_period(context.fleet)
+    return context.now < ends or awaits_cancel(context, member, record)
 
 
 def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord]) -> Iterator[str]:

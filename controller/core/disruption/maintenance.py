@@ -76,6 +76,8 @@ def unfinished(
     if failure := failed_patches(context, member, record):
         resting = replace(candidate, serves_again=True)
         return resting.hindered(failure, Effect.RESTS, needs_person=True)
+    if drain_hooks.may_hide_result(context, member):
+        return candidate
     if not is_unfinished(context, member, record):
         return None
     if not is_request_overdue(context, member, record):

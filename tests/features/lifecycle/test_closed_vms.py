@@ -423,9 +423,38 @@ def test_rollout_awaits_cancel_after_a_restart(
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
 
 
-def test_rollout_replaces_what_a_restart_left_broken() -> None:
+@pytest.mark.parametrize("was_down", [True, False])
+def test_operation_outlasts_its_cancel(*, was_down: bool) -> None:
+    """A VM gets `Cancel` before a rollout takes it, also if it was down before its restart, or the operation has left the spec."""
+    web = ClosingFleet(update=quick())
+    if was_down:
+        web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, cured_by=Cure.RESTART))
+        web.run(2)
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.edit(NEW, operations=web.spec["operations"] if was_down else None)
+    web.from_cron(40)
+    assert web.kinds(vm(1))[:3] == ["drain", "restart", "restore"]
+
+
+def test_restart_is_judged_without_a_stored_time() -> None:
+    """Single passes replace a VM that its restart has not cured, also if the tag has no room for the time of its failure."""
+    repair = {"graceMinutes": 3, "actions": ["Restart"]}
+    web = ClosingFleet(replicas=12, update=quick(steps=[], maxSurge="50%"), repair=repair)
+    web.region.add(HealthFault(vm(12), since=web.region.clock.elapsed))
+    web.until(lambda: web.sent("restart"))
+    for serial in range(1, 9):
+        web.region.add(HealthFault(vm(serial), since=web.region.clock.elapsed))
+        web.hold(vm(serial))
+    web.edit(NEW)
+    web.from_cron(60)
+    assert vm(12) in web.names("delete")
+
+
+@pytest.mark.parametrize("actions", [["Restart"], ["Restart", "Redeploy"]])
+def test_rollout_replaces_what_a_restart_left_broken(actions: list[str]) -> None:
     """A VM that still fails its probe a grace period after `Cancel` gives way to the rollout, without another attempt of the repair."""
-    repair = {"graceMinutes": 3, "actions": ["Restart", "Redeploy"]}
+    repair = {"graceMinutes": 3, "actions": actions}
     web = ClosingFleet(update=quick(), repair=repair)
     web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
     web.until(lambda: web.sent("restart"))
