@@ -185,13 +185,17 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     if one.reason in REPLACED:
         excused -= {name for name in excused if all(_is_substitute(at, name) for at in one.moments)}
     by_person = any(record.stays_drained for record in one.disruption_records)
+    vms = one.moments[0].vms
+    taken = {
+        name for name in one.taken & vms.keys() if pool in (None, pool_of(one.fleet, vms[name]))
+    }
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early.
         least = limits.wanted - (pool is None and len(one.fleet.pools) > 1)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
         start, missing = one.moments[0], max(1, limits.missing)
-        worked_on = sum(_is_working(start.disruption_records.get(name)) for name in one.taken)
-        by_people = sum(_is_taken_for_person(start, name) for name in one.taken)
+        worked_on = sum(_is_working(start.disruption_records.get(name)) for name in taken)
+        by_people = sum(_is_taken_for_person(start, name) for name in taken)
         least -= max(min(worked_on, len(excused) + missing), min(worked_on + by_people, missing))
         # A substitute that is no longer needed is deleted rather than a VM that a person has stopped.
         return least - len(excused) * (tags.REPLACES in one.vm.tags)
@@ -216,10 +220,6 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     # So has one that is drained beside this VM, whose own drain has been checked already.
     is_drained = one.vm.name in one.moments[0].drained
     beside = one.others(pool, lambda at: at.drained) if is_drained else set()
-    vms = one.moments[0].vms
-    taken = {
-        name for name in one.taken & vms.keys() if pool in (None, pool_of(one.fleet, vms[name]))
-    }
     others = filter(None, map(one.moments[0].disruption_records.get, taken | beside))
     alone = {Reason.ASKED, Reason.OPERATION, Reason.MAINTENANCE} if is_alone else {Reason.ASKED}
     restarts = (record for record in others if record.action is not Action.REPLACE)
