@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.closed_vms import find_closed
 from controller.core.disruption.disruption_records import key_of, read_records, records_by_name
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import NOT_SERVING, Phase, classify
@@ -283,8 +282,9 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
         if one.stage not in {Stage.PENDING, Stage.RESTING}
         if one.action is Action.REPLACE or one.reason in {Reason.OPERATION, Reason.MAINTENANCE}
     }
-    # A scale-in that waits for approval is only shown. It leaves drained VMs to their work, and a hook may make their probes fail.
-    kept |= find_closed(observed, observed.observed_at) if plan.held else set()
+    # A scale-in that waits for approval is only shown, and leaves drained VMs to their work: docs/concepts/reliability.md.
+    records = records_by_name(observed)
+    kept |= {name for name, record in records.items() if plan.held and record.has_no_traffic}
     idle = [
         one.name
         for one in observed.owned
@@ -297,7 +297,6 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
     waits = (one.waits for one in plan.disruptions if one.reason is Reason.SCALE_IN)
     lacks_room = any(one and one.reason is Prevented.BUDGET for one in waits)
     if lacks_room and sum(one.name not in gone for one in running) >= plan.desired:
-        records = records_by_name(observed)
         serving = [name for name in serving if not (name in records and records[name].drained_at)]
     if serving and idle:
         yield f"{serving[0]} runs and is deleted; {idle[0]} does not run and stays"
