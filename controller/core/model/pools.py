@@ -71,8 +71,7 @@ def assign_pools(
         key=lambda vm: (vm.name in leaving, serves(vm.instance, now) is Answer.NO, vm.name),
     )
     originals = _originals([one for one in members if _is_active(one, now)])
-    assignment = _Assignment(fleet, tagged, members, now, additional=originals)
-    assignment.note_with_role(with_role)
+    assignment = _Assignment(fleet, tagged, members, now, additional=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
     for member in (one for one in active if one.name in originals):
@@ -177,9 +176,12 @@ class _Assignment:
         tagged: Mapping[str, Pool],
         members: Sequence[Member],
         now: datetime,
+        *,
         additional: Collection[str],
+        with_role: Sequence[Member],
     ) -> None:
         self.pools = dict(tagged)
+        self._role_origins = {(vm.pool, vm.instance.tags.get(FORMER_POOL)) for vm in with_role}
         self._fleet = fleet
         self._lacking = {pool.name: pool.count for pool in fleet.pools}
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
@@ -199,13 +201,6 @@ class _Assignment:
                 self._origins[name].add(_Origin(former, member.fingerprint))
                 self._sizes[name].add(member.instance.size.lower())
                 self._lacking[name] -= _counts(member, now) and member.name not in additional
-
-    def note_with_role(self, members: Sequence[Member]) -> None:
-        """A pool is not new if warm, kept or quarantined VMs were created in it."""
-        for member in members:
-            if member.pool in self._sizes and FORMER_POOL not in member.instance.tags:
-                self._templates[member.pool].add(member.fingerprint)
-                self._sizes[member.pool].add(member.instance.size.lower())
 
     def distribute(self, members: Sequence[Member]) -> None:
         """Assign VMs that take a place each."""
@@ -251,10 +246,15 @@ class _Assignment:
     def _former_pools(self, pool: Pool) -> set[str | None]:
         return {origin.pool for origin in self._origins[pool.name]}
 
+    def _is_empty(self, pool: Pool, member: Member) -> bool:
+        """Whether no VM has the tag of a pool, except warm, kept or quarantined ones that have come from the pool of this one."""
+        formers = {former for name, former in self._role_origins if name == pool.name}
+        return not self._sizes[pool.name] and formers <= {member.pool}
+
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""
         sizes = self._sizes[pool.name]
-        is_new = not sizes or member.instance.size.lower() in sizes
+        is_new = self._is_empty(pool, member) or member.instance.size.lower() in sizes
         return _has_template(pool, member) and (_has_size(pool, member) or is_new)
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
@@ -280,7 +280,7 @@ class _Assignment:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""
         templates = self._templates[pool.name]
         # A pool is still new while its VMs have come from the removed one.
-        is_new = not templates or member.fingerprint in templates
+        is_new = self._is_empty(pool, member) or member.fingerprint in templates
         return _has_size(pool, member) and (_is_free(member) or is_new)
 
     def fill(self, members: Sequence[Member], fits: Callable[[Pool, Member], bool]) -> None:

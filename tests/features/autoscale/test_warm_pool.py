@@ -468,14 +468,33 @@ def test_unreadable_store_stalls_no_warm_pool() -> None:
     web.until(lambda: web.deallocated)
 
 
-def test_pool_with_warm_vms_is_not_new() -> None:
+def named_pool(name: str, least: int, *, warm: int = 0, image: str = OLD) -> dict[str, Any]:
+    rules = autoscale(least, 5, **({"warm": {"members": warm}} if warm else {}))
+    return {"name": name, "autoscale": rules, "sizes": SIZES, "template": template(image)}
+
+
+@pytest.mark.parametrize("first_name", ["idle", "renamed"])
+def test_pool_with_warm_vms_is_not_new(first_name: str) -> None:
     """A VM of a removed pool with another image does not join a pool that has only warm VMs. It waits for an approval, and they stay."""
-    old = {"name": "old", "autoscale": autoscale(1, 1), "sizes": SIZES, "template": template(NEW)}
-    rules = autoscale(0, 3, warm={"members": 2})
-    idle = {"name": "idle", "autoscale": rules, "sizes": SIZES, "template": template()}
-    web = ScalingFleet(0, **pools() | {"pools": [old, idle]}, update=quick())
+    old = named_pool("old", 1, image=NEW)
+    spec = pools() | {"pools": [old, named_pool(first_name, 0, warm=2)]}
+    web = ScalingFleet(0, update=quick(), **spec)
     web.run(45)
+    web.edit(pools=[old, named_pool("idle", 0, warm=2)])
+    web.run(5)
     assert len(web.deallocated) == 2
-    web.edit(pools=[idle | {"autoscale": rules | {"minReplicas": 1}}])
+    web.edit(pools=[named_pool("idle", 1, warm=2)])
     web.run(40)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_warm_vms_attract_no_renamed_ones() -> None:
+    """A renamed pool keeps its VMs and its override, although a pool with warm VMs like them needs one in the same edit."""
+    spec = pools() | {"pools": [named_pool("before", 1), named_pool("idle", 0, warm=2)]}
+    web = ScalingFleet(0, update=quick(), **spec)
+    web.run(45)
+    web.scale(4, 600)
+    web.run(20)
+    web.edit(pools=[named_pool("after", 1), named_pool("idle", 1, warm=2)])
+    web.run(60)
+    assert not web.names("delete")
