@@ -264,7 +264,7 @@ def _with_joined(
         return own
     removed = _removed_pools(context, known).values()
     is_renamed = any(versions.has_digest(version, former.target) for former in removed)
-    return own if is_renamed else skipped_sizes.with_present(context, pool, own)
+    return own if is_renamed else skipped_sizes.with_joining(context, pool, own)
 
 
 def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> dict[str, Progress]:

@@ -34,14 +34,18 @@ def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
     )
 
 
-def with_present(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
-    """Add the active VMs whose size is not listed."""
+def with_joining(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """Add the VMs with an unlisted size that do not have the tag of the pool yet. One that has may have been resized since."""
+    active = members.active(context, pool)
     recorded = (
-        vm for vm in _set_aside(context, pool) if progress.has_skipped(serial_of(vm.name) or 0)
+        vm
+        for vm in (*active, *_set_aside(context, pool))
+        if progress.has_skipped(serial_of(vm.name) or 0)
     )
-    return replace(
-        progress, skipped=_ranges(context, pool, (*members.active(context, pool), *recorded))
-    )
+    joining = [vm for vm in active if (vm.pool or "") != pool.name]
+    if not joining:
+        return progress
+    return replace(progress, skipped=_ranges(context, pool, (*joining, *recorded)))
 
 
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -491,3 +491,24 @@ def test_removed_pool_costs_few_reads() -> None:
     web.edit(update={"maxSurge": 2}, **pools(web=10))
     web.one_pass()
     assert (len(web.sent("create")), read) == (1, {"old"})
+
+
+def test_vm_resized_after_joining_is_only_reported() -> None:
+    """A VM that a person resizes after it has joined a pool stays, although the rest of its former pool still waits for approval."""
+    small = {"name": "small", "replicas": 3, "sizes": ["Standard_D2s_v5"], "template": template()}
+    large = small | {
+        "name": "large",
+        "replicas": 1,
+        "sizes": ["Standard_D2s_v5", "Standard_E2s_v5"],
+    }
+    spec = pools() | {"pools": [small, large | {"template": template(NEW)}]}
+    web = RunningFleet(update=quick(), **spec)
+    for edited in ([small, large], [small, large | {"replicas": 0}]):
+        web.edit(pools=edited)
+        web.converge()
+    web.edit(pools=[large | {"replicas": 2}])
+    web.run(30)
+    web.forget()
+    resize(web, vm(1), "Standard_D4s_v5")
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
