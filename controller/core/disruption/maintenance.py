@@ -76,7 +76,9 @@ def unfinished(
     if failure := failed_patches(context, member, record):
         resting = replace(candidate, serves_again=True)
         return resting.hindered(failure, Effect.RESTS, needs_person=True)
-    if drain_hooks.may_hide_result(context, member):
+    # Once ``Cancel`` is done, the deadline judges a VM that served before.
+    is_unjudged = record.was_down or record.has_no_traffic
+    if is_unjudged and drain_hooks.may_hide_result(context, member):
         return candidate
     if not is_unfinished(context, member, record):
         return None

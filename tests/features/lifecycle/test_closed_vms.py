@@ -461,3 +461,12 @@ def test_rollout_replaces_what_a_restart_left_broken(actions: list[str]) -> None
     web.edit(NEW)
     web.until(lambda: vm(1) in web.names("delete"), minutes=12)
     assert "redeploy" not in web.kinds(vm(1))
+
+
+def test_broken_operation_stalls_at_its_deadline() -> None:
+    """After `Cancel`, an operation reports the VM that it has broken at the progress deadline, however long the grace period is."""
+    web = ClosingFleet(update=quick(), repair={"graceMinutes": 60})
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1), vm(2)]}])
+    web.until(lambda: web.sent("restart"))
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
+    web.until(lambda: web.stalled == "NotServing", minutes=15)
