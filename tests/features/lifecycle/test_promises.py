@@ -1184,7 +1184,7 @@ def test_successor_that_fills_a_lost_place() -> None:
 
 
 @pytest.mark.parametrize(("replicas", "unavailable"), [(3, 0), (2, 1)])
-def test_rollback_of_silent_vms_in_a_grown_fleet(replicas: int, unavailable: int) -> None:
+def test_silent_vms_roll_back_after_growth(replicas: int, unavailable: int) -> None:
     """If a fleet grows with an image that never reports, the rollback deletes the silent successors first and keeps the spare zone."""
     update = quick(steps=[], maxSurge="50%", maxUnavailable=unavailable)
     web = Web(replicas=replicas, spare="Zone", drain={"timeoutMinutes": 2}, update=update)
