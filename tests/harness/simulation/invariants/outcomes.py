@@ -36,6 +36,7 @@ from tests.harness.simulation.moments import (
     pool_of,
     protected_by,
     recorded_count,
+    slot_number,
     version_in,
     version_of,
     with_fewest_vms,
@@ -123,11 +124,21 @@ class Situation:
         }
 
     @property
+    def empty_slots(self) -> list[str]:
+        """The wanted slots without a member. A VM in a surplus slot takes the place of none."""
+        return [
+            f"{pool.name}/{number}"
+            for pool, fewest, _ in (self.ranges if self.fleet.identity else ())
+            for number in range(1, fewest + 1)
+            if number not in map(slot_number, self.members_of(pool).values())
+        ]
+
+    @property
     def lacks_vms(self) -> bool:
         """Whether a member does not work, or a pool has too few."""
         working = self.now.proven - self.now.drained
         is_short = any(len(self.members_of(pool)) < most for pool, _, most in self.ranges)
-        return is_short or bool(self.now.members.keys() - working)
+        return is_short or bool(self.now.members.keys() - working or self.empty_slots)
 
     @property
     def has_surplus(self) -> bool:
@@ -226,6 +237,7 @@ def differences(it: Situation) -> Iterator[tuple[str, str]]:
         yield from (("I35", words) for words in _unfinished_rollout(it, pool))
         yield from (("I45", words) for words in wrong_count(it.world, fleet, pool, now))
         yield from (("I20", words) for words in _unfinished_warm_pool(it, pool))
+    yield from (("I20", f"slot {slot} has no VM") for slot in it.empty_slots)
     if fleet.operations and _has_unfinished_operation(it):
         yield "I20", "the operations are not complete"
     if fleet.migration and now.old_vms:
