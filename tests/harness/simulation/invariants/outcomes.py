@@ -127,7 +127,7 @@ class Situation:
     def empty_slots(self) -> list[str]:
         """The wanted slots without a member. A VM in a surplus slot takes the place of none."""
         return [
-            f"{pool.name}/{number}"
+            f"{pool.name}/{number}".lstrip("/")
             for pool, fewest, _ in (self.ranges if self.fleet.identity else ())
             for number in range(1, fewest + 1)
             if number not in map(slot_number, self.members_of(pool).values())
@@ -138,7 +138,7 @@ class Situation:
         """Whether a member does not work, or a pool has too few."""
         working = self.now.proven - self.now.drained
         is_short = any(len(self.members_of(pool)) < most for pool, _, most in self.ranges)
-        return is_short or bool(self.now.members.keys() - working or self.empty_slots)
+        return is_short or bool(self.now.members.keys() - working)
 
     @property
     def has_surplus(self) -> bool:
@@ -470,7 +470,9 @@ def _keeps_unwanted_vm(it: Situation) -> bool:
     )
     held = replace(it.now, vms=it.remains).held | protected_by(it.fleet, it.world.region.clock.now)
     keeps_pool = any(name in held and not pool_of(it.fleet, vm) for name, vm in it.remains.items())
-    return is_asked or keeps_pool or bool(kept and it.has_surplus)
+    slots = (vm.tags.get(tags.SLOT) for name, vm in it.remains.items() if name in held)
+    keeps_slot = any(slot in it.empty_slots for slot in slots)
+    return is_asked or keeps_pool or keeps_slot or bool(kept and it.has_surplus)
 
 
 def _may_not_replace(it: Situation) -> bool:
