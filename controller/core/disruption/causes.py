@@ -182,6 +182,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible and candidate.is_imminent and not (was_sent or has_begun or is_draining),
         reason is Reason.ASKED,
         is_possible and candidate.is_imminent,
+        # A restart keeps its VM until the probe can show the result. Otherwise a VM that works could be deleted as broken.
         has_begun and drain_hooks.may_hide_result(context, member),
         replaces_broken_vm and not is_busy,
         completes_request,

@@ -198,7 +198,7 @@ def _lacks_move(context: PlanningContext, member: Member) -> Blocked | None:
 
 def _needed_in_place(context: PlanningContext, member: Member) -> Blocked | None:
     """Return that the other VMs of a pool with surplus ones cannot keep a promise without this one."""
-    # No promise counts on a helper.
+    # A helper is a surplus VM that was created for one which stays. No promise counts on it.
     if member.name in kept_promises.find_helpers(context, context.by_phase.active):
         return None
     pool = context.pools[member.name]

@@ -258,7 +258,7 @@ def inherited(
 def _with_joined(
     context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
 ) -> Progress | None:
-    """Return the record of a pool. If it keeps its own rollout when VMs of other sizes join it, that is for these too."""
+    """Return the record of a pool. If it was empty and is not idle, the record lists joining VMs of other sizes for replacement."""
     own, version = known.get(key_of_pool(pool.name)), versions.version_of(pool)
     if own is None or own.state is State.IDLE or not _has_only_joined(context, pool, known):
         return own
