@@ -20,7 +20,7 @@ from controller.core.gate import floor
 from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind
 from controller.core.model.availability import Answer
-from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, members, steps, versions
@@ -111,7 +111,18 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     is_surplus = has_surplus_slot(context.fleet, member.instance)
     is_whole = not members.is_half_changed(member)
     is_capped = is_capped_everywhere(context, member)
-    return not is_changing, is_surplus, is_capped, not is_down, worst_first, is_whole, not is_marked
+    # The additional VM of a restart changes the order of the domains. The restart would lose its VM to that, and begin on another.
+    has_other_work = record is not None and record.reason in PLANNED_RESTARTS and not record.waits
+    return (
+        not is_changing,
+        is_surplus,
+        is_capped,
+        not is_down,
+        worst_first,
+        is_whole,
+        not is_marked,
+        has_other_work,
+    )
 
 
 def unless_indispensable(context: PlanningContext, candidate: Candidate) -> Candidate:
