@@ -7,8 +7,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import records_by_name
+from controller.core.disruption.pace import read_pace
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented
+from controller.core.model.serials import number_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -107,6 +109,26 @@ def cancel_wait(
     if waited >= timedelta(minutes=fleet.update.progress_deadline_minutes):
         return Blocked(Prevented.DRAIN_STUCK, f"undoing the drain is overdue: {words}")
     return Blocked(Prevented.DRAINING, words)
+
+
+def reopening(fleet: Fleet, observed: Observed, memory: Memory) -> set[str]:
+    """Return the VMs whose hooks are still undoing the drain of a request, and have time left for that."""
+    answers = [
+        answer
+        for answer in memory.hook_answers
+        if answer.call.phase is HookPhase.CANCEL and not is_done(answer)
+    ]
+    records = records_by_name(observed) if answers else {}
+    since = dict(read_pace(observed).cancelling) if answers else {}
+    starts = {vm.name: since.get(number_of(vm)) for vm in observed.owned if vm.name in records}
+    found = set()
+    for answer in answers:
+        name = answer.call.member
+        waits = cancel_wait(fleet, answer.call, answer, starts.get(name))
+        is_in_time = waits is not None and waits.reason is Prevented.DRAINING
+        if is_in_time and name in records and records[name].acted_at:
+            found.add(name)
+    return found
 
 
 def describe(call: HookCall, answer: HookAnswer | None) -> str:

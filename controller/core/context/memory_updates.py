@@ -134,7 +134,7 @@ def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[s
 
 
 def before_cancel(memory: Memory, maybe_drained: Collection[str], now: datetime) -> Memory:
-    """Start the grace period again for VMs whose hooks get ``Cancel`` after a loss of tags. These may have made the probe fail."""
+    """Start the grace period again for VMs whose hooks get ``Cancel`` after a request or a loss of tags. These may have made the probe fail."""
     times = (
         (name, phase, now if phase is Phase.UNHEALTHY and name in maybe_drained else since)
         for name, phase, since in memory.not_serving_since

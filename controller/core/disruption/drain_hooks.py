@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.context.hook_answers import reopening
 from controller.core.disruption.candidate import present_records
 from controller.core.disruption.disruption_records import SETTLE_TIME, key_of, read_records
 from controller.core.disruption.pace import read_pace
@@ -37,7 +38,9 @@ def to_cancel(context: PlanningContext, member: Member) -> Iterable[str]:
 
 
 def awaits_cancel(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether a VM runs after its request, and no pass has begun to undo its drain. Until then a hook may make its probe fail."""
+    """Whether a VM runs after its request, and its hooks have yet to undo its drain. Until then they may make its probe fail."""
+    if record.restoring:
+        return member.name in reopening(context.fleet, context.observed, context.memory)
     is_back = record.is_back_but_drained(member.instance, context.now)
     return is_back and bool(to_cancel(context, member))
 
@@ -48,7 +51,7 @@ def may_hide_result(context: PlanningContext, member: Member) -> bool:
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
     if not (is_unhealthy and record and record.acted_at and to_cancel(context, member)):
         return False
-    # The time of the failure starts again until ``Cancel`` is sent. One that is new afterwards has another cause, or is not stored.
+    # The time of the failure starts again until ``Cancel`` is done. One that is new afterwards has another cause, or is not stored.
     failed_at = context.since(member)
     if not record.is_requested or not (record.has_no_traffic or failed_at < context.now):
         return False

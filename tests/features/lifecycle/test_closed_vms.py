@@ -470,3 +470,33 @@ def test_broken_operation_stalls_at_its_deadline() -> None:
     web.until(lambda: web.sent("restart"))
     web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
     web.until(lambda: web.stalled == "NotServing", minutes=15)
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("is_rolled_out", [False, True])
+def test_slow_cancel_after_a_restart(go_on: str, *, is_rolled_out: bool) -> None:
+    """Neither repair nor a rollout takes a cured VM for broken while `Cancel` takes longer than the grace period."""
+    web = restarted_with_pending_cancel(Cure.RESTART)
+    if is_rolled_out:
+        web.edit(NEW)
+    getattr(web, go_on)(20)
+    web.cancel = HookResult.DONE
+    web.until(lambda: (go_on == "from_cron" and web.new_process()) or vm(1) in web.serving)
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_overdue_cancel_holds_up_no_repair(go_on: str) -> None:
+    """A VM that its restart has not cured is replaced although `Cancel` stays pending."""
+    web = restarted_with_pending_cancel(None)
+    getattr(web, go_on)(90)
+    assert web.names("delete") == [vm(1)]
+
+
+def restarted_with_pending_cancel(cure: Cure | None) -> ClosingFleet:
+    repair = {"graceMinutes": 3, "actions": ["Restart", "Replace"]}
+    web = ClosingFleet(update=quick(progressDeadlineMinutes=30), repair=repair)
+    web.cancel = HookResult.PENDING
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, cured_by=cure))
+    web.until(lambda: web.sent("restart"))
+    return web
