@@ -194,14 +194,14 @@ def _unknown(
 def _cancelling(
     context: PlanningContext, records: Sequence[DisruptionRecord], stored: Mapping[int, datetime]
 ) -> tuple[tuple[int, datetime], ...]:
-    """Return since when VMs wait for hooks to put them back, so that single passes see when that is overdue."""
+    """Return since when VMs wait for hooks to put them back, so that all hooks and later processes have the same deadline."""
     restoring = {record.key for record in records if record.restoring}
     members = (vm for vm in context.by_phase.active if key_of(vm) in restoring) if restoring else ()
     times: list[tuple[datetime, int]] = []
     for member in members:
         calls, serial = drain.restoring(context, member).calls, number_of(member)
         was_asked = any(last_answer(context.memory, call) for call in calls)
-        if calls and (serial in stored or (was_asked and context.memory.is_first_pass)):
+        if calls and (serial in stored or was_asked):
             times.append((stored.get(serial) or tag_values.next_minute(context.now), serial))
     return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -491,6 +492,33 @@ def test_overdue_cancel_holds_up_no_repair(go_on: str) -> None:
     web = restarted_with_pending_cancel(None)
     getattr(web, go_on)(90)
     assert web.names("delete") == [vm(1)]
+
+
+def test_all_hooks_have_one_deadline() -> None:
+    """A second hook that is done and pending in turns does not give a dead VM more time."""
+    web = restarted_with_pending_cancel(None)
+    answers = cycle([HookResult.DONE, HookResult.DONE, HookResult.PENDING])
+    web.hooks.scripts["other"] = lambda _: next(answers)
+    web.edit(drain=web.spec["drain"] | {"hooks": ["close", "other"]})
+    # One long run would pause between passes for more than the grace period.
+    for _ in range(120):
+        web.run(0.5)
+    assert web.names("delete") == [vm(1)]
+
+
+def test_cancel_stays_overdue_in_new_daemon() -> None:
+    """An operation that has stopped at a broken VM stays stopped when the daemon restarts, although `Cancel` is still pending."""
+    web = ClosingFleet(replicas=6, update=quick(maxSurge=2))
+    web.cancel = HookResult.PENDING
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, after_restart=True))
+    web.hold(vm(4))
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1), vm(4)]}])
+    web.until(lambda: web.stalled and web.sent("restart"))
+    web.hold(vm(4), value=None)
+    web.run(20)
+    web.new_process()
+    web.run(30)
+    assert (web.names("drain"), web.names("restart")) == ([vm(1)], [vm(1)])
 
 
 def restarted_with_pending_cancel(cure: Cure | None) -> ClosingFleet:
