@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.replicas import parse_counts
 from controller.core.model.tag_values import joined
-from controller.core.model.tags import REPLICAS
+from controller.core.model.tags import REPLACES, REPLICAS
 from controller.core.rollout.progress import key_of_pool
 from providers.base import ScaleSetRequest
 from tests.harness.simulation.moments import first_name, pool_of, recorded_count
@@ -139,6 +139,8 @@ def count_keeps_its_bounds(
             continue
         low = min(*earlier, *(low for low, _ in bounds))
         high = max(*earlier, *(high for _, high in bounds))
+        if fleet.ref.name in truth.world.checker.wiped:
+            high = max(high, *(_missed_by_count(fleet, pool, moment) for moment in moments))
         if _lacks_metric(truth.world, fleet, pool, moments[0]):
             low = min(earlier)
         if not low <= count <= high:
@@ -150,6 +152,14 @@ def _lacks_metric(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> boo
     is_edited = not all(_has_same(spec, pool) for spec in world.specs_of(fleet.ref))
     is_limited = world.options.traits.off_hours or world.events.overrides
     return moment.at > world.workload.silent_since + 240 and not (is_edited or is_limited)
+
+
+def _missed_by_count(fleet: Fleet, pool: Pool, moment: Moment) -> int:
+    """Count the VMs of an autoscaled pool if its entry knows fewer, because they had lost their tags too. The count is theirs."""
+    entry = _entry(pool, moment)
+    originals = (vm for vm in moment.members.values() if vm.tags.get(REPLACES) not in moment.vms)
+    own = sum(pool_of(fleet, vm) is pool for vm in originals)
+    return own if entry and pool.autoscale and own > entry.highest else 0
 
 
 def _left_by_override(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> int:
