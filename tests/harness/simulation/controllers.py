@@ -8,7 +8,7 @@ import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from controller.core.model.observed import Memory
@@ -131,7 +131,7 @@ class Controllers:
         for machine in self.machines:
             machine.full_until = 0.0
             machine.old_until = min(machine.old_until, self._world.now)
-            self._set_skew(machine, timedelta())
+            machine.clock.skew = timedelta()
 
     async def stop(self) -> None:
         """Stop all daemons gracefully, as SIGTERM does."""
@@ -483,15 +483,15 @@ class Controllers:
             schedule(rng.uniform(60, 600), self._set_clock, machine, 0)
 
     def _set_clock(self, machine: Machine, seconds: float) -> None:
-        self._set_skew(machine, timedelta(seconds=seconds))
+        machine.clock.skew = timedelta(seconds=seconds)
         self._world.rates.clock_set(machine.name)
 
-    def _set_skew(self, machine: Machine, skew: timedelta) -> None:
+    def note_observation(self, dated: datetime) -> None:
+        """Note the date that a process gives an observation now. A daemon keeps a wrong time for a while after its correction."""
+        shown = (dated - self._world.start).total_seconds()
         # With a clock that is further off, observations fail.
-        if timedelta() < machine.clock.skew <= clock_skew.TOLERATED:
-            shown = self._world.now + machine.clock.skew.total_seconds()
+        if 1 < shown - self._world.now <= clock_skew.TOLERATED.total_seconds():
             self.misdated_until = max(self.misdated_until, shown)
-        machine.clock.skew = skew
 
     def _choose(self, several: list[T]) -> T | None:
         return self._world.rng.choice(several) if several else None

@@ -59,6 +59,7 @@ class FaultyProvider(Middleware):
             seen = await self.inner.observe(ref, names, leftovers)
             # As in the adapter, the time of an observation is that of the process.
             seen = replace(seen, observed_at=self._clock.now)
+            self._world.controllers.note_observation(seen.observed_at)
             self._world.checker.observation_arrived(self._process, ref, names)
             self._world.checker.observation_answered(self._process, ref, began)
             return self._with_read_faults(ref, seen, whole=names is None)
