@@ -189,8 +189,7 @@ def plan_is_reported(
             yield f"{blocked.reason} is blocked, but {name} is not True"
     # Failed creations are deleted without an approval, and I37 finds a fleet that stays as it is.
     now = report.observed.observed_at
-    # Those that are off are not among the observed VMs.
-    counted = (vm.instance for vm in report.observed.owned if not is_surely_off(vm.instance, now))
+    counted = (vm.instance for vm in _counted(report.observed))
     failed = sum(classify(vm, now) in {Phase.FAILED_CREATE, Phase.HUNG} for vm in counted)
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
@@ -203,12 +202,19 @@ def plan_is_reported(
         yield "an approval is missing, but Stalled is not True"
 
 
+def _counted(observed: Observed) -> list[Member]:
+    """Return the VMs that an approval is about. Failed ones that are off are not among them, nor are VMs that are being deleted."""
+    now = observed.observed_at
+    present = (vm for vm in observed.owned if classify(vm.instance, now) is not Phase.DELETING)
+    return [vm for vm in present if not is_surely_off(vm.instance, now)]
+
+
 def _only_failures_exceed_spec(plan: Plan, observed: Observed) -> bool:
     """Whether only failed creations are beyond what the spec leaves. The rest of the surplus is that of lower demand."""
     if plan.approval is None or "spec.adopt" in plan.approval.why:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
-    counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
+    counted = _counted(observed)
     failed = {vm.name for vm in counted if classify(vm.instance, now) in failures}
     staying = [vm for vm in counted if vm.name not in failed - _protected(plan)]
     left = Counter({pool: count.left for pool, count in plan.counts.items()})
@@ -239,7 +245,7 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
     if plan.approval is None or "spec.adopt" not in plan.approval.why:
         return False
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
-    counted = [vm for vm in observed.owned if not is_surely_off(vm.instance, now)]
+    counted = _counted(observed)
     kept = _protected(plan)
     # A quarantine deletes nothing, so a delete lock does not stop it.
     quarantined = _entering_quarantine(plan, observed)
