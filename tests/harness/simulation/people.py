@@ -145,6 +145,7 @@ class People:
             may_need_room |= obstacle == "CostLimit" and bool(
                 self._waiting(ref, Prevented.PER_HOUR)
             )
+            may_need_room |= obstacle == "CostLimit" and self._keeps_only_slot(ref)
             may_need_room |= obstacle == "DomainCap" and (
                 self._keeps_count_of_override(ref) or self._moves_to_degraded_vms(ref)
             )
@@ -154,6 +155,12 @@ class People:
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
+
+    def _keeps_only_slot(self, ref: ScaleSetRef) -> bool:
+        """Whether one slot has a VM, which may serve and so waits for another one."""
+        members = self._world.checker.moment(ref).members.keys()
+        is_only_slot = self._world.desired[ref.name].traits.slots and len(members) == 1
+        return is_only_slot and members <= self._waiting(ref, Prevented.AVAILABILITY)
 
     def _is_at_cap(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether the fleet is stalled by its cap on VMs. A stuck rollout names that in its message."""
