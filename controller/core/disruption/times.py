@@ -230,11 +230,11 @@ def closing_after(
 
 
 def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether hooks are about to be called for a VM that is not down."""
+    """Whether hooks are about to be called for a VM that is not down, or that a person may cure during its drain."""
     before = context.disruption_records.get(member.name)
     begins = record.is_provisional or (before is not None and before.is_provisional)
-    is_down = context.health.get(member.name) is Answer.NO
-    return bool(begins and record.drained_at and not is_down and drain_hooks.of_spec(context))
+    may_work = context.health.get(member.name) is not Answer.NO or record.is_drain_wanted
+    return bool(begins and record.drained_at and may_work and drain_hooks.of_spec(context))
 
 
 def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:

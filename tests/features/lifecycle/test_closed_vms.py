@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import cycle
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -274,6 +275,21 @@ def test_end_of_a_persons_drain() -> None:
     web.cancel = HookResult.DONE
     web.converge()
     assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("is_cured", [True, False])
+def test_vm_that_a_person_cures_while_drained(go_on: str, *, is_cured: bool) -> None:
+    """An unhealthy VM that a person drains is judged anew after `Cancel`: it stays if it was cured, and is replaced if not."""
+    web = ClosingFleet(repair={"graceMinutes": 5, "actions": ["Replace"]})
+    now = web.region.clock.elapsed
+    web.region.add(HealthFault(vm(1), since=now, until=now + 1680 if is_cured else inf))
+    web.run(2)
+    web.ask(vm(1), action=Action.DRAIN)
+    getattr(web, go_on)(30)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    getattr(web, go_on)(90)
+    assert (web.names("delete"), len(web.serving)) == ([] if is_cured else [vm(1)], 3)
 
 
 def test_frozen_fleet_gives_up_a_closed_vm() -> None:
