@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of, read_records, records_by_name
+from controller.core.disruption.pace import read_pace
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.model.availability import NOT_SERVING, Phase, classify
 from controller.core.model.disruptions import Stage
@@ -23,7 +24,7 @@ from controller.core.placement.vacated import read_vacated
 from controller.core.rollout.progress import read_progress
 from controller.core.scaling.victim_reasons import UNANSWERED
 from controller.spec.values import Action
-from providers.base import LockLevel, PowerState, ProvisioningState
+from providers.base import Health, LockLevel, PowerState, ProvisioningState
 from tests.harness.simulation.moments import domain_of
 from tests.harness.simulation.spec_traits import Traits
 
@@ -285,6 +286,7 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
     # A scale-in that waits for approval is only shown, and leaves drained VMs to their work: docs/concepts/reliability.md.
     records = records_by_name(observed)
     kept |= {name for name, record in records.items() if plan.held and record.has_no_traffic}
+    kept |= _closed_and_needed(observed, plan)
     idle = [
         one.name
         for one in observed.owned
@@ -300,6 +302,14 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
         serving = [name for name in serving if not (name in records and records[name].drained_at)]
     if serving and idle:
         yield f"{serving[0]} runs and is deleted; {idle[0]} does not run and stays"
+
+
+def _closed_and_needed(observed: Observed, plan: Plan) -> set[str]:
+    """Return the VMs whose probe may fail only by their drain hooks, if too few others pass theirs: docs/concepts/disruptions.md."""
+    passing = sum(vm.instance.health is Health.HEALTHY for vm in observed.owned)
+    listed = dict(read_pace(observed).closing) if passing < plan.desired else {}
+    unhealthy = (vm.name for vm in observed.owned if _phase(observed, vm) is Phase.UNHEALTHY)
+    return {name for name in unhealthy if serial_of(name) in listed}
 
 
 def inferred_deletions_are_limited(
