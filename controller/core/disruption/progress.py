@@ -54,7 +54,7 @@ def with_waits(context: PlanningContext, candidates: Sequence[Candidate]) -> Seq
     waits = {
         key: streak
         for key, streak in _judged(context, candidates).items()
-        if _is_waiting(context, streak)
+        if streak.is_waiting(context.now)
     }
     if not waits:
         return candidates
@@ -94,10 +94,6 @@ def _is_counted(candidate: Candidate) -> bool:
     return is_replacement and not (may_recover or is_urgent)
 
 
-def _is_waiting(context: PlanningContext, streak: Streak) -> bool:
-    return streak.changed_at < streak.continues_at > context.now
-
-
 def _waiting(candidate: Candidate, streak: Streak) -> Candidate:
     """Return a candidate with the wait, unless it has an obstacle that halts it for longer."""
     other, until = candidate.obstacle, streak.continues_at
@@ -129,20 +125,24 @@ def _possible_successors(context: PlanningContext, name: str, reason: Reason, fi
     return len(_new_members(context, pool, first)) + len(_marked(context, pool, reason)) + missing
 
 
-@once_per_context
-def _keys(context: PlanningContext) -> Mapping[tuple[str, Reason], str]:
-    """Return the key of each pool and reason. An edit changes it, and so do a rollback, a pause and a restart of a rollout.
+def streak_key(context: PlanningContext, pool: Pool, reason: Reason) -> str:
+    """Return the key of a pool and a reason. An edit changes it, and so do a rollback, a pause and a restart of a rollout.
 
     So does the next step: successors that had to get the earlier template say nothing about those that get the new one.
     """
-    found = {}
-    for pool in context.fleet.pools:
-        rollout = advance.advance(context).get(pool.name)
-        aim = f"{rollout.first} {rollout.step} {rollout.pause}" if rollout else ""
-        for reason in REPLACEMENTS:
-            text = f"{context.fleet.spec_digest} {pool.name} {reason} {aim}"
-            found[pool.name, reason] = hashlib.sha256(text.encode()).hexdigest()[:4]
-    return found
+    rollout = advance.advance(context).get(pool.name)
+    aim = f"{rollout.first} {rollout.step} {rollout.pause}" if rollout else ""
+    text = f"{context.fleet.spec_digest} {pool.name} {reason} {aim}"
+    return hashlib.sha256(text.encode()).hexdigest()[:4]
+
+
+@once_per_context
+def _keys(context: PlanningContext) -> Mapping[tuple[str, Reason], str]:
+    return {
+        (pool.name, reason): streak_key(context, pool, reason)
+        for pool in context.fleet.pools
+        for reason in REPLACEMENTS
+    }
 
 
 def _judged(context: PlanningContext, candidates: Sequence[Candidate]) -> dict[str, Streak]:

@@ -57,6 +57,10 @@ class Streak:
         doublings = min(self.failures - MAX_FAILURES, _MAX_DOUBLINGS)
         return self.changed_at + FIRST_WAIT * (1 << doublings)
 
+    def is_waiting(self, now: datetime) -> bool:
+        """Whether so many have failed that the next one may not begin yet."""
+        return self.changed_at < self.continues_at > now
+
 
 def parse_streaks(entries: Iterable[str], now: datetime) -> tuple[Streak, ...]:
     """Parse the entries of ``evenkeel-disruptions`` that are streaks."""

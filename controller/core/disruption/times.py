@@ -37,6 +37,7 @@ from controller.core.model.serials import number_of
 from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.rollout import advance, outage
 from controller.core.rollout.progress import State
+from controller.core.warm_pool import failures as warm_failures
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -64,7 +65,10 @@ def new_tag_value(
         unknown=_unknown(context, dict(before.unknown)),
         refused_at=_refused_at(context, before.refused_at),
         served_closed=hung.served_closed(context, before.served_closed),
-        streaks=progress.streaks_after(context, causes.all_candidates(context), marked),
+        streaks=(
+            *progress.streaks_after(context, causes.all_candidates(context), marked),
+            *warm_failures.streaks_after(context),
+        ),
         sender=_sender(context, records, before.sender),
         drain_hooks=tuple(drain_hooks.entries_after(context, records)),
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),

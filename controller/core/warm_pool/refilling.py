@@ -20,7 +20,7 @@ from controller.core.protection import limits
 from controller.core.protection.deletion_blockers import scale_set_hold
 from controller.core.rollout.versions import pool_for
 from controller.core.scaling import scaling
-from controller.core.warm_pool import fitness, starting
+from controller.core.warm_pool import failures, fitness, starting
 from controller.core.warm_pool.record import WarmEntry, WarmStage, is_named
 from controller.spec.values import Action
 from providers.base import PowerState
@@ -189,7 +189,7 @@ def _is_quiet(warm_draft: WarmPoolDraft, pool: Pool) -> bool:
         return False
     if limits.is_meltdown(context.fleet, by_phase) or fitness.waits_for_rollout(context):
         return False
-    if obstacle := _obstacle(context, members):
+    if obstacle := failures.obstacle(context, pool) or _obstacle(context, members):
         draft.blocked.append(
             replace(
                 obstacle, detail=f"the warm pool is not refilled: {obstacle.detail}", optional=True

@@ -71,6 +71,22 @@ def test_broken_surplus_vm_is_deleted() -> None:
     web.until(lambda: web.names("delete") == [vm(6)], 15)
 
 
+@pytest.mark.parametrize("new_processes", [False, True])
+def test_vms_that_fail_in_their_drain(*, new_processes: bool) -> None:
+    """After three new VMs have served and then failed in their drain, no other is created for hours, or until an edit."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3), drain={"timeoutMinutes": 5})
+    web.edit(autoscale=autoscale(least=3, warm={"members": 1}))
+    for _ in range(60):
+        if new_processes:
+            web.new_process()
+        web.run(2)
+        for name in web.disruption_records:
+            web.region.make_unhealthy(name)
+    assert (web.names("delete"), web.waits) == ([vm(4), vm(5), vm(6)], {"NoProgress"})
+    web.edit(drain={"timeoutMinutes": 4})
+    web.until(lambda: web.deallocated == {vm(7)}, 20)
+
+
 def test_warm_vms_are_no_members() -> None:
     """A20: Warm VMs are installed and deallocated, and neither counted nor repaired, also in a new process."""
     web = warm_fleet(repair={"graceMinutes": 5, "actions": ["Restart", "Replace"]})

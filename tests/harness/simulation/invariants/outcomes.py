@@ -9,7 +9,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.operations_record import key_of_operation, parse_operations
-from controller.core.model import tags
+from controller.core.disruption.streaks import parse_streaks
+from controller.core.model import tag_values, tags
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookResult
@@ -360,8 +361,17 @@ def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
     wanted = min(rules.warm_members, rules.max_replicas - (count or 0))
     is_exact = not (it.world.options.traits.keeps_disks or it.fleet.limits.max_hourly_cost)
     is_exact = is_exact and not (len(warm) < wanted and _fills_caps(it, wanted))
+    is_exact = is_exact and not (len(warm) < wanted and _has_given_up_template(it, pool))
     if is_exact and not it.world.lasting.are_in_force and count is not None and len(warm) != wanted:
         yield f"pool {pool.name!r} wants {wanted} warm VMs and has {len(warm)}"
+
+
+def _has_given_up_template(it: Situation, pool: Pool) -> bool:
+    """Whether the template of a pool is bad, and the scale set records a wait after failed VMs."""
+    now = it.world.region.clock.now
+    streaks = parse_streaks(tag_values.joined(it.now.set_tags, tags.DISRUPTIONS).split(), now)
+    is_bad = it.world.events.outcomes_of(version_in(pool))
+    return bool(is_bad) and any(streak.continues_at > now for streak in streaks)
 
 
 def _fills_caps(it: Situation, warm: int) -> bool:
