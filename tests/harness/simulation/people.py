@@ -21,7 +21,7 @@ from controller.core.model.tags import (
     owner_mark,
 )
 from controller.spec.values import Action
-from providers.base import Health, PowerOperation, Priority
+from providers.base import Health, PowerOperation, PowerState, Priority
 from providers.simulated.world import events
 from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
@@ -158,9 +158,12 @@ class People:
 
     def _keeps_only_slot(self, ref: ScaleSetRef) -> bool:
         """Whether one slot has a VM, which may serve and so waits for another one."""
-        members = self._world.checker.moment(ref).members.keys()
-        is_only_slot = self._world.desired[ref.name].traits.slots and len(members) == 1
-        return is_only_slot and members <= self._waiting(ref, Prevented.AVAILABILITY)
+        members = list(self._world.checker.moment(ref).members)
+        if not self._world.desired[ref.name].traits.slots or len(members) != 1:
+            return False
+        (vm,) = self._world.region.observe(ref, members).instances
+        may_serve = vm.power_state is PowerState.RUNNING and vm.health is not Health.UNHEALTHY
+        return may_serve and vm.name in self._waiting(ref, Prevented.AVAILABILITY)
 
     def _is_at_cap(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether the fleet is stalled by its cap on VMs. A stuck rollout names that in its message."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of, read_records, records_by_name
@@ -286,7 +287,7 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
     # A scale-in that waits for approval is only shown, and leaves drained VMs to their work: docs/concepts/reliability.md.
     records = records_by_name(observed)
     kept |= {name for name, record in records.items() if plan.held and record.has_no_traffic}
-    kept |= _closed_and_needed(observed, plan)
+    kept |= _closed_and_needed(observed, plan, serving)
     idle = [
         one.name
         for one in observed.owned
@@ -304,12 +305,21 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
         yield f"{serving[0]} runs and is deleted; {idle[0]} does not run and stays"
 
 
-def _closed_and_needed(observed: Observed, plan: Plan) -> set[str]:
-    """Return the VMs whose probe may fail only by their drain hooks, if too few others pass theirs: docs/concepts/disruptions.md."""
-    passing = sum(vm.instance.health is Health.HEALTHY for vm in observed.owned)
-    listed = dict(read_pace(observed).closing) if passing < plan.desired else {}
-    unhealthy = (vm.name for vm in observed.owned if _phase(observed, vm) is Phase.UNHEALTHY)
-    return {name for name in unhealthy if serial_of(name) in listed}
+def _closed_and_needed(observed: Observed, plan: Plan, victims: list[str]) -> set[str]:
+    """Return the VMs whose probe may fail only by their drain hooks, if too few others and no victim pass theirs."""
+    passing = {vm.name for vm in observed.owned if vm.instance.health is Health.HEALTHY}
+    if len(passing) >= plan.desired or not passing.isdisjoint(victims):
+        return set()
+    now, cancelled_at = observed.observed_at, dict(read_pace(observed).closing)
+    unhealthy = {vm.name for vm in observed.owned if _phase(observed, vm) is Phase.UNHEALTHY}
+    # The rule is that of docs/concepts/disruptions.md, "Drain".
+    return {
+        name
+        for name, record in records_by_name(observed).items()
+        if name in unhealthy and (serial := serial_of(name) or 0) in cancelled_at
+        if record.has_no_traffic and not (record.acted_at or record.is_drain_wanted)
+        if now < (cancelled_at[serial] or now) + timedelta(minutes=10)
+    }
 
 
 def inferred_deletions_are_limited(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.replicas import parse_counts
 from controller.core.model.tag_values import joined
-from controller.core.model.tags import REPLACES, REPLICAS
+from controller.core.model.tags import REPLACES, REPLICAS, SUBSTITUTE_FOR
 from controller.core.rollout.progress import key_of_pool
 from providers.base import ScaleSetRequest
 from tests.harness.simulation.moments import first_name, pool_of, recorded_count
@@ -157,7 +157,11 @@ def _lacks_metric(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> boo
 def _missed_by_count(fleet: Fleet, pool: Pool, moment: Moment) -> int:
     """Count the VMs of an autoscaled pool if its entry knows fewer, because they had lost their tags too. The count is theirs."""
     entry = _entry(pool, moment)
-    originals = (vm for vm in moment.members.values() if vm.tags.get(REPLACES) not in moment.vms)
+    originals = (
+        vm
+        for vm in moment.members.values()
+        if moment.vms.keys().isdisjoint(map(vm.tags.get, (REPLACES, SUBSTITUTE_FOR)))
+    )
     own = sum(pool_of(fleet, vm) is pool for vm in originals)
     return own if entry and pool.autoscale and own > entry.highest else 0
 
