@@ -112,7 +112,7 @@ def cancel_wait(
 
 
 def reopening(fleet: Fleet, observed: Observed, memory: Memory) -> set[str]:
-    """Return the VMs whose hooks are still undoing the drain of a request, and have time left for that."""
+    """Return the VMs whose hooks are still undoing a drain after their work, and have time left for that."""
     answers = [
         answer
         for answer in memory.hook_answers
@@ -126,7 +126,7 @@ def reopening(fleet: Fleet, observed: Observed, memory: Memory) -> set[str]:
         name = answer.call.member
         waits = cancel_wait(fleet, answer.call, answer, starts.get(name))
         is_in_time = waits is not None and waits.reason is Prevented.DRAINING
-        if is_in_time and name in records and records[name].acted_at:
+        if is_in_time and name in records and records[name].is_reopening:
             found.add(name)
     return found
 

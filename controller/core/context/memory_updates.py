@@ -117,15 +117,13 @@ def hooks_act_since(observed: Observed) -> dict[str, datetime]:
 
 
 def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[str]:
-    """Return the VMs whose probe says nothing about their request yet, because drain hooks have not been undone."""
+    """Return the VMs whose probe says nothing yet, because drain hooks have not been undone."""
     records = records_by_name(observed)
     if not (records and read_pace(observed).drain_hooks):
         return set()
     asked = {one.call.member for one in memory.hook_answers if one.call.phase is HookPhase.CANCEL}
     # The end of a drain is recorded one pass before its hooks are called.
-    unsent = {
-        name for name, record in records.items() if record.restoring and record.acted_at
-    } - asked
+    unsent = {name for name, record in records.items() if record.is_reopening} - asked
     return unsent | {
         one.name
         for one in observed.abnormal
@@ -134,7 +132,7 @@ def _awaiting_cancel(memory: Memory, observed: Observed, now: datetime) -> set[s
 
 
 def before_cancel(memory: Memory, maybe_drained: Collection[str], now: datetime) -> Memory:
-    """Start the grace period again for VMs whose hooks get ``Cancel`` after a request or a loss of tags. These may have made the probe fail."""
+    """Start the grace period again for VMs whose hooks get ``Cancel`` after their work or a loss of tags. These may have made the probe fail."""
     times = (
         (name, phase, now if phase is Phase.UNHEALTHY and name in maybe_drained else since)
         for name, phase, since in memory.not_serving_since

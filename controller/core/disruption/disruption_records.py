@@ -170,6 +170,11 @@ class DisruptionRecord:
         return self.acted_at is not None and self.action is not Action.UPDATE
 
     @property
+    def is_reopening(self) -> bool:
+        """Whether the drain is being undone because the work is over, so that the VM is judged anew afterwards."""
+        return self.restoring and (self.acted_at is not None or self.reason is Reason.DRAIN_ENDED)
+
+    @property
     def asks_for_successor(self) -> bool:
         """Whether the VM is being replaced. One of a scale-in is not, and neither is one that waits for its turn."""
         return self.action is Action.REPLACE and self.reason in REPLACEMENTS and not self.waits

@@ -38,11 +38,18 @@ def to_cancel(context: PlanningContext, member: Member) -> Iterable[str]:
 
 
 def awaits_cancel(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether a VM runs after its request, and its hooks have yet to undo its drain. Until then they may make its probe fail."""
+    """Whether the hooks have yet to undo a drain that has ended, or whose request has. Until then they may make the probe fail."""
     if record.restoring:
         return member.name in reopening(context.fleet, context.observed, context.memory)
     is_back = record.is_back_but_drained(member.instance, context.now)
     return is_back and bool(to_cancel(context, member))
+
+
+def hold_for_person(context: PlanningContext, member: Member) -> bool:
+    """Whether hooks keep a VM out of service until a person cancels its drain."""
+    record = context.disruption_records.get(member.name)
+    is_drained = record is not None and record.is_drain_wanted and record.drained_at is not None
+    return is_drained and bool(to_cancel(context, member))
 
 
 def may_hide_result(context: PlanningContext, member: Member) -> bool:

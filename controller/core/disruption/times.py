@@ -234,11 +234,11 @@ def closing_after(
 
 
 def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether hooks are about to be called for a VM that is not down, or that a person may cure during its drain."""
+    """Whether hooks are about to be called for a VM that is not down."""
     before = context.disruption_records.get(member.name)
     begins = record.is_provisional or (before is not None and before.is_provisional)
-    may_work = context.health.get(member.name) is not Answer.NO or record.is_drain_wanted
-    return bool(begins and record.drained_at and may_work and drain_hooks.of_spec(context))
+    is_down = context.health.get(member.name) is Answer.NO
+    return bool(begins and record.drained_at and not is_down and drain_hooks.of_spec(context))
 
 
 def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:
@@ -284,5 +284,7 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
         )
         phase, since = context.availability[member.name].phase, context.since(member)
         may_be_due_to_hook = phase is Phase.UNHEALTHY and since > hooked.get(member.name, since)
-        if not (is_requested or may_be_due_to_hook):
+        # A person may cure the VM during their drain, and the hooks would hide that.
+        may_be_cured = phase is Phase.UNHEALTHY and drain_hooks.hold_for_person(context, member)
+        if not (is_requested or may_be_due_to_hook or may_be_cured):
             yield member

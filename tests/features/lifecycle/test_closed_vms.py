@@ -292,6 +292,36 @@ def test_vm_that_a_person_cures_while_drained(go_on: str, *, is_cured: bool) -> 
     assert (web.names("delete"), len(web.serving)) == ([] if is_cured else [vm(1)], 3)
 
 
+def drained_while_unhealthy(*broken: str, **spec: Any) -> ClosingFleet:
+    """Return a fleet with dead VMs, the first of which a person has drained for some time."""
+    web = ClosingFleet(repair={"graceMinutes": 5, "actions": ["Replace"]}, **spec)
+    for name in broken:
+        web.region.make_unhealthy(name)
+    web.run(2)
+    web.ask(broken[0], action=Action.DRAIN)
+    web.run(20)
+    return web
+
+
+def test_cancelled_drain_ends_no_meltdown() -> None:
+    """An unhealthy VM whose drain is cancelled still counts towards the meltdown that keeps the others."""
+    web = drained_while_unhealthy(vm(1), vm(2), vm(3), replicas=10)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(40)
+    assert not web.names("delete")
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("cancel", [HookResult.PENDING, HookResult.FAILED])
+def test_dead_vm_needs_no_cancel(cancel: HookResult, go_on: str) -> None:
+    """A VM that was dead before a person drained it is replaced afterwards, although its hook never completes `Cancel`."""
+    web = drained_while_unhealthy(vm(1))
+    web.cancel = cancel
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    getattr(web, go_on)(120)
+    assert (web.names("delete"), len(web.serving)) == ([vm(1)], 3)
+
+
 def test_frozen_fleet_gives_up_a_closed_vm() -> None:
     """A frozen fleet gets the VM that it lacks if a closed one does not pass its probe after `Cancel`."""
     web = ClosingScalingFleet(needs=4, autoscale=autoscale())
