@@ -201,13 +201,16 @@ def _cancelling(
     """Return since when VMs wait for hooks to put them back, so that all hooks and later processes have the same deadline."""
     restoring = {record.key for record in records if record.restoring}
     members = (vm for vm in context.by_phase.active if key_of(vm) in restoring) if restoring else ()
-    times: list[tuple[datetime, int]] = []
+    times: list[tuple[bool, datetime, int]] = []
     for member in members:
         calls, serial = drain.restoring(context, member).calls, number_of(member)
         was_asked = any(last_answer(context.memory, call) for call in calls)
         if calls and (serial in stored or was_asked):
-            times.append((stored.get(serial) or tag_values.next_minute(context.now), serial))
-    return tuple((serial, since) for since, serial in sorted(times)[:MAX_NOT_SERVING])
+            # The repair of a VM that is down waits for its deadline, so these come first.
+            may_work = context.health[member.name] is not Answer.NO
+            since = stored.get(serial) or tag_values.next_minute(context.now)
+            times.append((may_work, since, serial))
+    return tuple((serial, since) for _, since, serial in sorted(times)[:MAX_NOT_SERVING])
 
 
 def closing_after(

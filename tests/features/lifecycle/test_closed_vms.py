@@ -322,6 +322,16 @@ def test_dead_vm_needs_no_cancel(cancel: HookResult, go_on: str) -> None:
     assert (web.names("delete"), len(web.serving)) == ([vm(1)], 3)
 
 
+def test_dead_vm_among_many_pending_cancels() -> None:
+    """After a loss of tags, single passes replace a dead VM although `Cancel` stays pending for more VMs than the tag can list."""
+    web = ClosingFleet(replicas=9, repair={"graceMinutes": 5, "actions": ["Replace"]})
+    web.cancel = HookResult.PENDING
+    web.write_tags({})
+    web.region.make_unhealthy(vm(9))
+    web.from_cron(120)
+    assert web.names("delete") == [vm(9)]
+
+
 def test_frozen_fleet_gives_up_a_closed_vm() -> None:
     """A frozen fleet gets the VM that it lacks if a closed one does not pass its probe after `Cancel`."""
     web = ClosingScalingFleet(needs=4, autoscale=autoscale())
