@@ -222,7 +222,7 @@ class Prevented(StrEnum):
     REPAIR_FAILED = "RepairFailed"
     """No action of ``spec.repair`` has helped."""
     NO_PROGRESS = "NoProgress"
-    """Three replacements or new warm VMs in a row have failed, so the next one waits."""
+    """Three replacements in a row, or three new warm VMs, have failed, so the next one waits."""
     DEADLOCK = "Deadlock"
     """All work of the fleet waits for other work of it."""
     REPLACEMENT_STUCK = "ReplacementStuck"

@@ -1,17 +1,18 @@
-"""Stops the refilling of a warm pool whose new VMs serve, but fail before they are deallocated.
+"""Stops the refilling of a warm pool whose new VMs hang in their creation, or serve and then fail in their drain.
 
-The scale-in that drains such a VM deletes it, so only a streak in ``evenkeel-disruptions`` shows that the next one would fail too.
+Such a VM is deleted at once, so only a streak in ``evenkeel-disruptions`` shows that the next one would fail too.
 """
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import begun
 from controller.core.disruption.pace import read_pace
 from controller.core.disruption.progress import PROVEN_AFTER, streak_key
 from controller.core.disruption.streaks import MAX_FAILURES, Streak
-from controller.core.model.availability import Answer
+from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import number_of
 from controller.core.warm_pool import fitness
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
+    from controller.core.model.observed import Member
     from controller.spec.values import Pool
 
 
@@ -34,8 +37,9 @@ def obstacle(context: PlanningContext, pool: Pool) -> Blocked | None:
     streak = _streak(context, pool)
     if streak is None or not streak.is_waiting(context.now):
         return None
+    vms = f"new VMs of pool {pool.name}" if pool.name else "new VMs"
     words = (
-        f"{MAX_FAILURES} or more new VMs have failed before they could be deallocated; "
+        f"{MAX_FAILURES} or more {vms} have failed before they could be deallocated; "
         "an edit of the spec ends the wait"
     )
     return Blocked(Prevented.NO_PROGRESS, words, until=streak.continues_at)
@@ -50,19 +54,30 @@ def _streak(context: PlanningContext, pool: Pool) -> Streak | None:
     recorded = (streak for streak in read_pace(context.observed).streaks if streak.key == key)
     before = next((streak for streak in recorded if now < streak.continues_at + PROVEN_AFTER), None)
     first, failures = (before.first, before.failures) if before else (0, 0)
-    failed = [serial for serial in _failed_victims(context, pool) if serial >= first]
+    failed = [serial for serial in _failed(context, pool) if serial >= first]
     if not failed or (before and before.is_waiting(now)):
         return before
     count = min(failures + len(failed), max(MAX_FAILURES, failures + 1))
     return Streak(key, max(failed) + 1, 0, count, now)
 
 
-def _failed_victims(context: PlanningContext, pool: Pool) -> Iterator[int]:
-    """Yield the serial numbers of the young VMs of a scale-in that the warm pool would take if they served."""
-    for member, _ in begun(context, Reason.SCALE_IN):
-        is_young = context.now < (member.instance.created_at or context.now) + PROVEN_AFTER
-        is_starting = context.availability[member.name].is_starting
-        has_failed = context.health[member.name] is not Answer.YES and not is_starting
-        is_own = context.pools[member.name] is pool and not member.adopted
-        if is_own and is_young and has_failed and not fitness.misfit(context, pool, member):
+def _failed(context: PlanningContext, pool: Pool) -> Iterator[int]:
+    """Yield the serial numbers of the VMs that the warm pool would take if they had not hung, or failed young and in their drain."""
+    hung = (vm for vm in context.observed.warm if classify(vm.instance, context.now) is Phase.HUNG)
+    victims = begun(context, Reason.SCALE_IN)
+    broken = (vm for vm, record in victims if _has_failed_in_drain(context, vm, record))
+    for member in (*hung, *broken):
+        if context.pool_of(member) is pool and not fitness.misfit(context, pool, member):
             yield number_of(member)
+
+
+def _has_failed_in_drain(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> bool:
+    is_young = context.now < (member.instance.created_at or context.now) + PROVEN_AFTER
+    if member.adopted or not is_young or record.first_drained_at is None:
+        return False
+    is_starting = context.availability[member.name].is_starting
+    has_failed = context.health[member.name] is not Answer.YES and not is_starting
+    # The recorded start is up to a minute too late.
+    return has_failed and context.since(member) >= record.first_drained_at - timedelta(minutes=1)

@@ -87,6 +87,28 @@ def test_vms_that_fail_in_their_drain(*, new_processes: bool) -> None:
     web.until(lambda: web.deallocated == {vm(7)}, 20)
 
 
+def test_creations_that_hang() -> None:
+    """After three creations for the warm pool have hung, the next one waits."""
+    web = ScalingFleet(3, autoscale=autoscale(least=3))
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=9),))
+    web.edit(autoscale=autoscale(least=3, warm={"members": 1}))
+    web.run(180)
+    assert (web.names("delete"), web.waits) == ([vm(4), vm(5), vm(6)], {"NoProgress"})
+
+
+def test_dead_members_delay_no_warm_vm() -> None:
+    """Members that die before a scale-in takes them say nothing about new warm VMs."""
+    web = ScalingFleet(3, autoscale={**rules(3, 12), "minReplicas": 3}, drain={"timeoutMinutes": 5})
+    web.missing, web.needs = 9, 12
+    web.run(30)
+    for serial in (10, 11, 12):
+        web.region.make_unhealthy(vm(serial))
+    web.run(3)
+    web.needs = 9
+    web.scale(9, 300)
+    web.until(lambda: len(web.deallocated) == 3, 60)
+
+
 def test_warm_vms_are_no_members() -> None:
     """A20: Warm VMs are installed and deallocated, and neither counted nor repaired, also in a new process."""
     web = warm_fleet(repair={"graceMinutes": 5, "actions": ["Restart", "Replace"]})

@@ -367,11 +367,14 @@ def _unfinished_warm_pool(it: Situation, pool: Pool) -> Iterator[str]:
 
 
 def _has_given_up_template(it: Situation, pool: Pool) -> bool:
-    """Whether the template of a pool is bad, and the scale set records a wait after failed VMs."""
+    """Whether the template of a pool is bad, and a warm pool reports the wait after failed VMs that the scale set records."""
     now = it.world.region.clock.now
     streaks = parse_streaks(tag_values.joined(it.now.set_tags, tags.DISRUPTIONS).split(), now)
+    plans = (report.plan for report in it.world.controllers.last_reports(it.fleet.ref))
+    waits = (blocked for plan in plans if plan for blocked in plan.blocked)
+    ends = {wait.until for wait in waits if "the warm pool is not refilled" in wait.detail}
     is_bad = it.world.events.outcomes_of(version_in(pool))
-    return bool(is_bad) and any(streak.continues_at > now for streak in streaks)
+    return bool(is_bad) and any(streak.continues_at in ends for streak in streaks)
 
 
 def _fills_caps(it: Situation, warm: int) -> bool:
