@@ -392,7 +392,7 @@ def test_pending_cancel_hides_no_stall() -> None:
     web.missing = 1
     web.scenario(quotas={"cores": 0})
     web.region.make_unhealthy(vm(1))
-    web.run(30)
+    web.run(30 + web.fleet.update.progress_deadline_minutes)
     assert web.stalled == "Quota"
     web.scenario(quotas={"cores": 100})
     web.converge()
