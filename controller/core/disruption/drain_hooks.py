@@ -38,7 +38,7 @@ def to_cancel(context: PlanningContext, member: Member) -> Iterable[str]:
 
 
 def awaits_cancel(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
-    """Whether the hooks have yet to undo a drain that has ended, or whose request has. Until then they may make the probe fail."""
+    """Whether the work on a VM is over, and its hooks have yet to undo the drain. Until then they may make its probe fail."""
     if record.restoring:
         return member.name in reopening(context.fleet, context.observed, context.memory)
     is_back = record.is_back_but_drained(member.instance, context.now)

@@ -1,4 +1,4 @@
-"""How the latest replacements have ended, as recorded in ``evenkeel-disruptions``: ``#5d41:41:1:2:hu2x1``.
+"""How the latest replacements or new warm VMs have ended, as recorded in ``evenkeel-disruptions``: ``#5d41:41:1:2:hu2x1``.
 
 An entry is for one pool and one reason. Its key is a digest that includes the spec, so that no entry outlives an edit.
 """
@@ -27,7 +27,7 @@ _ENTRY = re.compile(rf"#([0-9a-f]{{4}}):(\d{{1,8}}):(\d{{1,8}}):(\d\d?):({tag_va
 
 @dataclass(frozen=True, slots=True)
 class Streak:
-    """The replacements of one pool for one reason.
+    """The replacements of one pool for one reason, or its new warm VMs.
 
     Attributes:
         key: Identifies the pool, the reason and the spec.

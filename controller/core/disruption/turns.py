@@ -111,7 +111,7 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     is_surplus = has_surplus_slot(context.fleet, member.instance)
     is_whole = not members.is_half_changed(member)
     is_capped = is_capped_everywhere(context, member)
-    # The additional VM of a restart changes the order of the domains. The restart would lose its VM to that, and begin on another.
+    # The additional VM of a restart changes the order of the domains. If the rollout then chose its VM, the restart would move to another.
     has_other_work = record is not None and record.reason in PLANNED_RESTARTS and not record.waits
     return (
         not is_changing,

@@ -57,6 +57,7 @@ def _streak(context: PlanningContext, pool: Pool) -> Streak | None:
     failed = [serial for serial in _failed(context, pool) if serial >= first]
     if not failed or (before and before.is_waiting(now)):
         return before
+    # After the first wait, all failures of one attempt count as one, because each doubles the next wait.
     count = min(failures + len(failed), max(MAX_FAILURES, failures + 1))
     return Streak(key, max(failed) + 1, 0, count, now)
 

@@ -322,6 +322,21 @@ def test_dead_vm_needs_no_cancel(cancel: HookResult, go_on: str) -> None:
     assert (web.names("delete"), len(web.serving)) == ([vm(1)], 3)
 
 
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_slow_cancel_after_lost_tags(go_on: str) -> None:
+    """After a loss of tags, repair leaves a drained VM alone while `Cancel` takes longer than the grace period."""
+    repair = {"graceMinutes": 3, "actions": ["Replace"]}
+    web = ClosingFleet(update=quick(progressDeadlineMinutes=30), repair=repair)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.close_first_vm()
+    web.cancel = HookResult.PENDING
+    web.write_tags({})
+    getattr(web, go_on)(20)
+    web.cancel = HookResult.DONE
+    getattr(web, go_on)(30)
+    assert (web.names("delete"), vm(1) in web.serving) == ([], True)
+
+
 def test_dead_vm_among_many_pending_cancels() -> None:
     """After a loss of tags, single passes replace a dead VM although `Cancel` stays pending for more VMs than the tag can list."""
     web = ClosingFleet(replicas=9, repair={"graceMinutes": 5, "actions": ["Replace"]})
