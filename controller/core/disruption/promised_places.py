@@ -26,6 +26,7 @@ from controller.core.placement.successor_places import Awaited, refusal
 from controller.core.placement.vacated import Vacated, read_vacated
 from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout import advance, failures, members, outage, second_try
+from controller.core.scaling.misplaced_helpers import find_misplaced
 from controller.core.scaling.substitutes import find_doubles, is_shrinking
 from controller.core.stateful.names import has_surplus_slot
 from providers.base import Priority
@@ -603,7 +604,10 @@ def _before_deletion(context: PlanningContext, member: Member) -> Counts:
     place, counts = _place(context, member), _standing(context)
     pool, successor = context.pools[member.name], _successors(context).get(member.name)
     if successor is None:
-        return Counter({} if _surplus(context, pool) else {place: counts[place]})
+        stand_ins = _surplus(context, pool)
+        if _waits_for_helpers(context, member):
+            stand_ins -= _count_misplaced(context, pool, {member.name})
+        return Counter({} if stand_ins > 0 else {place: counts[place]})
     is_elsewhere = _place(context, successor) != place
     is_certain = context.health[successor.name] is Answer.YES
     return Counter({} if is_certain else {place: counts[place] + is_elsewhere})
@@ -668,9 +672,15 @@ def _vacancies(context: PlanningContext) -> Counts:
     for pool in context.fleet.pools if had else ():
         staying = _staying(context)
         places = sorted((had - staying).elements(), key=lambda place: (staying[place], place))
-        lacking = max(0, pool.count - _total(staying, pool))
+        lacking = max(0, pool.count - _total(staying, pool) + _count_misplaced(context, pool))
         found.update([place for place in places if place[0] == pool.name][:lacking])
     return found
+
+
+def _count_misplaced(context: PlanningContext, pool: Pool, gone: Collection[str] = ()) -> int:
+    """Count the helpers of a pool that fill no vacancy, because they would break ``maxSkew`` there."""
+    own = context.members_of(pool, find_misplaced(context, gone))
+    return sum(vm not in _successors(context).values() for vm in own)
 
 
 @once_per_context

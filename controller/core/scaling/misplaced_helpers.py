@@ -1,4 +1,4 @@
-"""The additional VM of a restart does not take the place of a lost VM if that breaks ``maxSkew``.
+"""The additional VM of a restart does not take the place of a lost or replaced VM if that breaks ``maxSkew``.
 
 It serves on without counting, so the place gets a VM of its own. Then it is surplus, as it was before the loss.
 """
@@ -27,7 +27,10 @@ _TEMPORARY_FOR = timedelta(days=1)
 
 
 def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[str, ...]:
-    """Return one misplaced helper, if a VM can be created in a better domain now. Other additional VMs have the surge first."""
+    """Return one misplaced helper, if a replaced VM has left a vacancy, or a VM can be created in a better domain now.
+
+    Other additional VMs have the surge first.
+    """
     helpers = find_misplaced(context)
     if not helpers or context.decisions.replacing or context.surplus() or context.lost:
         return ()
@@ -36,6 +39,9 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
         return ()
     if not budget_of(context.fleet, pool).surge:
         return ()
+    awaited = context.decisions.awaited
+    if awaited and awaited.origins_of(pool.name):
+        return (helpers[0].name,)
     changes = scaling.scale(context, [vm for vm in counted if vm is not helpers[0]])
     placed = (change.placed for change in changes if change.pool is pool and change.placed)
     domains = (choice.cell.domain for result in placed for choice in result.choices)

@@ -353,3 +353,19 @@ def test_request_awaits_a_vm_set_down(action: Action, drain: dict[str, int] | No
     web.ask(vm(1), action=action)
     web.run(10)
     assert web.stalls_of_single_passes(3) == ["Availability"] * 3
+
+
+def test_helper_leaves_vacancy_open() -> None:
+    """The additional VM of a restart serves for a drained VM that is replaced, but only until the full zone of that VM has room."""
+    web = Web(drain={"timeoutMinutes": 2}, update=quick(0, maxSurge=1))
+    home = web.vms[vm(3)].zone
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.fill(home, minutes=90)
+    web.ask(vm(3), action=Action.DRAIN)
+    web.until(lambda: vm(3) not in web.serving)
+    web.ask(vm(3))
+    web.run(60)
+    assert (web.serving, web.stalled) == ({vm(1), vm(2), vm(4)}, "Promise")
+    web.until(lambda: web.new_process() or web.last.converged, 240)
+    assert web.zones == {"1": 1, "2": 1, "3": 1}
