@@ -96,6 +96,8 @@ class _Pass:
     taken: set[str] = field(default_factory=set)
     old_serving: frozenset[str] = frozenset()
     """The VMs of a migration's old set that served when the pass last read it."""
+    written: list[Moment] = field(default_factory=list)
+    """The states after its own writes to the scale set. Without leases, another process can overwrite the count that it recorded."""
     is_over: bool = False
 
 
@@ -438,7 +440,11 @@ class DisruptionChecker(InvariantChecker):
 
     def wanted(self, process: Process, fleet: Fleet) -> dict[str, int]:
         """Return the fewest VMs that each pool may have wanted during the pass."""
-        return super().wanted(process, with_fewest_vms(fleet, self._moments(process, fleet.ref)))
+        return super().wanted(process, self._with_fewest_vms(process, fleet))
+
+    def _with_fewest_vms(self, process: Process, fleet: Fleet) -> Fleet:
+        written = self._passes[process, fleet.ref.name].written
+        return with_fewest_vms(fleet, [*self._moments(process, fleet.ref), *written])
 
     def allowed(self, process: Process, change: Change, fleet: Fleet) -> dict[str, int]:
         """I1: a pool may have one more VM for each marked one, up to ``maxSurge``, besides substitutes and VMs with a role.
@@ -546,7 +552,7 @@ class DisruptionChecker(InvariantChecker):
             self._moments(process, fleet.ref),
             self._passes[process, fleet.ref.name].taken,
         )
-        vm, fewest = moments[-1].vms.get(name), with_fewest_vms(fleet, moments)
+        vm, fewest = moments[-1].vms.get(name), self._with_fewest_vms(process, fleet)
         if vm is None or pool_of(fleet, vm) is None or fleet.absent:
             return None
         # In a zone that a person has given up, a VM without a power state counts as off: docs/concepts/stateful.md.
@@ -640,6 +646,8 @@ class DisruptionChecker(InvariantChecker):
             self.world.record.hit("traffic restored")
         if isinstance(change.request, ScaleSetRequest):
             self._note_rollouts(change.ref)
+            if this := self._passes.get((process, change.ref.name)):
+                this.written.append(self.moment(change.ref))
 
     def _note_places_given_up(self, fleet: Fleet, written: Mapping[str, str]) -> None:
         if self.tags_of(fleet.ref).get(tags.VACATED) in {None, written.get(tags.VACATED)}:
