@@ -79,7 +79,8 @@ def _in_work(context: PlanningContext) -> Iterator[str]:
     selection = marking.select(context)
     if not context.fleet.is_frozen:
         yield from (candidate.member.name for candidate in selection.new)
-    yield from (work.member.name for work in selection.active)
+    works = (*selection.active, *marking.drains_before_requests(context))
+    yield from (work.member.name for work in works)
     records = context.disruption_records.items()
     yield from (name for name, record in records if record.serves_if_needed)
 

@@ -386,3 +386,13 @@ def test_requested_drain_precedes_its_makeup() -> None:
     web.ask(vm(1), action=Action.DRAIN)
     web.until(lambda: web.sent("create"), 20)
     assert web.kinds(vm(1)) == ["drain"], web.transcript()
+
+
+def test_drain_before_blocked_request_completes() -> None:
+    """A requested drain also precedes the VM that is added for it if a later request for its replacement has to wait."""
+    web = at(3, update=quick(maxSurge=0, maxUnavailable=1))
+    web.scenario(quotas={"cores": 0})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.ask(vm(1))
+    web.run(30)
+    assert (web.kinds(vm(1)), web.stalled) == (["drain"], "Quota"), web.transcript()
