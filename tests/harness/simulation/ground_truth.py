@@ -40,7 +40,8 @@ class GroundTruth:
     its process was killed, ``reported_deletions`` the daemon that got Azure's answer and reported it, and
     ``deleted_were_created`` when each of these VMs was created. ``deleted_without_host`` are VMs of the emulator that
     had none yet when they were deleted. ``creations_sent`` are the recent creations with the desired replicas at their time,
-    ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
+    ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``wanted_at_deletion`` those for
+    each deleted VM, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
     many VMs existed when it was first used, and those deleted under it. ``moved`` has the requests with which a
@@ -70,6 +71,7 @@ class GroundTruth:
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, Change, dict[str, int]]]] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
+        self.wanted_at_deletion: dict[str, dict[str, int]] = {}
         self.created: set[str] = set()
         self.created_for: dict[str, str | None] = {}
         self.ignored_deletions: dict[str, Process] = {}

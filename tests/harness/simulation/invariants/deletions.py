@@ -165,7 +165,20 @@ def _deleted_by_others(
     known = {
         name for name, who in truth.deleted_by.items() if not is_unknown or who == process.name
     }
+    if truth.world.options.coordination is Coordination.NONE:
+        # Without leases, the two choose the same VMs only for the same count.
+        known -= _deleted_for_fewer(truth, process, change, pool)
     return len(of_pool - (known - truth.deleted_after_crash))
+
+
+def _deleted_for_fewer(truth: GroundTruth, process: Process, change: Change, pool: str) -> set[str]:
+    """Return the VMs that other processes have deleted for a lower count of a pool than that of this change."""
+    return {
+        name
+        for name, wanted in truth.wanted_at_deletion.items()
+        if truth.deleted_by.get(name) != process.name
+        if wanted.get(pool, 0) < change.wanted.get(pool, 0)
+    }
 
 
 def _is_late(truth: GroundTruth, change: Change) -> bool:
