@@ -646,8 +646,11 @@ class DisruptionChecker(InvariantChecker):
             self.world.record.hit("traffic restored")
         if isinstance(change.request, ScaleSetRequest):
             self._note_rollouts(change.ref)
-            if this := self._passes.get((process, change.ref.name)):
-                this.written.append(self.moment(change.ref))
+            self._note_write(process, change.ref)
+
+    def _note_write(self, process: Process, ref: ScaleSetRef) -> None:
+        if this := self._passes.get((process, ref.name)):
+            this.written.append(self.moment(ref))
 
     def _note_places_given_up(self, fleet: Fleet, written: Mapping[str, str]) -> None:
         if self.tags_of(fleet.ref).get(tags.VACATED) in {None, written.get(tags.VACATED)}:

@@ -33,12 +33,17 @@ class SimulatedHooks:
         self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
         self._closed: set[str] = set()
+        self._broken_before: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
         self.cleaned_up: set[str] = set()
 
     def is_closed(self, name: str) -> bool:
         """Whether a hook has closed a VM for new jobs."""
         return name in self._closed
+
+    def hides_recovery(self, name: str) -> bool:
+        """Whether a VM did not work when its drain hook was first called, and no probe can show since then that it does."""
+        return self._world.options.hooks_fail_probe and name in self._broken_before
 
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation in which the drained VMs fail their probes, if the hooks of this run work like that."""
@@ -56,6 +61,7 @@ class SimulatedHooks:
         """Undo what hooks have done to the VM of this name."""
         self.drained.pop(name, None)
         self._closed.discard(name)
+        self._broken_before.discard(name)
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
@@ -72,10 +78,11 @@ class SimulatedHooks:
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
         world, result = self._world, HookResult.DONE
+        vm = world.checker.record(fleet.ref, call.member)
+        works = vm is not None and world.checker.works(vm)
         if call.phase is HookPhase.ADMIT:
-            vm = world.checker.record(fleet.ref, call.member)
-            return HookResult.DONE if vm and world.checker.works(vm) else HookResult.PENDING
-        if call.phase is HookPhase.GONE and world.checker.record(fleet.ref, call.member):
+            return HookResult.DONE if works else HookResult.PENDING
+        if call.phase is HookPhase.GONE and vm:
             world.report("I40", f"a hook is told that {call.member} is gone, but it exists")
         waited = world.now - self._first_calls.setdefault(f"{fleet.name} {call.id}", world.now)
         kind = self._kind if world.faults_enabled else Hooks.DONE
@@ -84,6 +91,8 @@ class SimulatedHooks:
         elif kind is Hooks.FAILING or (kind is Hooks.FLAKY and world.rng.random() < 0.5):
             result = HookResult.FAILED
         if call.phase is HookPhase.DRAIN:
+            if not (works or call.member in self.drained):
+                self._broken_before.add(call.member)
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:

@@ -132,6 +132,9 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     if is_drained and (by_person or one.reason not in REPLACED):
         yield from _drained_voter_is_spare(one)
         return
+    # For all that anyone can see, a person has asked for the replacement of a broken VM.
+    if one.reason == "Asked" and is_drained and truth.world.hooks.hides_recovery(one.vm.name):
+        return
     # A person may drain one VM of each pool: docs/concepts/disruptions.md, "Commands for single VMs".
     is_asked = one.action is Action.DRAIN and any(
         record.action is Action.DRAIN for record in one.disruption_records
