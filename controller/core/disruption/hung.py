@@ -66,6 +66,13 @@ def failed_before_drain(context: PlanningContext, member: Member) -> bool:
     return context.health[member.name] is Answer.NO and context.since(member) <= started - _BEFORE
 
 
+def failed_after_call(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM ran well at the start of this pass, and a read after the call of its drain hook shows it unhealthy."""
+    was_down = any(name == member.name for name, *_ in context.memory.not_serving_since)
+    is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
+    return is_unhealthy and not was_down and bool(_drain_answers(context, member))
+
+
 def may_be_due_to_hook(context: PlanningContext, member: Member) -> bool:
     """Whether a VM may fail its probe only because a drain hook has closed it."""
     if not _is_closed_by_hooks(context, member) or failed_before_drain(context, member):
@@ -105,11 +112,7 @@ def passes_despite_hooks(context: PlanningContext, member: Member) -> bool | Non
     record = context.disruption_records[member.name]
     if record.is_in_progress(member.instance, context.now):
         return None
-    answers = [
-        answer
-        for answer in context.memory.hook_answers
-        if answer.call.member == member.name and answer.call.phase is HookPhase.DRAIN
-    ]
+    answers = _drain_answers(context, member)
     if member.is_closed or context.health.get(member.name) is not Answer.YES or not answers:
         return None
     is_settled = (
@@ -117,6 +120,14 @@ def passes_despite_hooks(context: PlanningContext, member: Member) -> bool | Non
         and (record.drained_at or context.now) + _PROBE_DELAY <= context.now
     )
     return is_settled and all(_has_acted(context, answer) for answer in answers)
+
+
+def _drain_answers(context: PlanningContext, member: Member) -> list[HookAnswer]:
+    return [
+        answer
+        for answer in context.memory.hook_answers
+        if answer.call.member == member.name and answer.call.phase is HookPhase.DRAIN
+    ]
 
 
 def _has_acted(context: PlanningContext, answer: HookAnswer) -> bool:

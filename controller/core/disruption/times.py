@@ -241,7 +241,8 @@ def _may_be_closed_next(context: PlanningContext, member: Member, record: Disrup
     before = context.disruption_records.get(member.name)
     begins = record.is_provisional or (before is not None and before.is_provisional)
     is_down = context.health.get(member.name) is Answer.NO
-    return bool(begins and record.drained_at and not is_down and drain_hooks.of_spec(context))
+    was_down = is_down and not hung.failed_after_call(context, member)
+    return bool(begins and record.drained_at and not was_down and drain_hooks.of_spec(context))
 
 
 def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:
