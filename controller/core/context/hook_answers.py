@@ -43,7 +43,11 @@ def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) 
         if one.call.member in drained or one.call.phase is HookPhase.GONE
         if _subject(one.call) not in asked
     )
-    return replace(memory, hook_answers=(*kept, *new))
+    # A read by name may have shown a recovery. The next one may already show what a drain hook has done.
+    called = {one.call.member for one in answers if one.call.phase is HookPhase.DRAIN}
+    running = called - {vm.name for vm in observed.abnormal}
+    down = tuple(entry for entry in memory.not_serving_since if entry[0] not in running)
+    return replace(memory, hook_answers=(*kept, *new), not_serving_since=down)
 
 
 def without_absent_voters(memory: Memory, calls: Sequence[HookCall]) -> Memory:

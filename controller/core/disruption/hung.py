@@ -67,7 +67,7 @@ def failed_before_drain(context: PlanningContext, member: Member) -> bool:
 
 
 def failed_after_call(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM ran well at the start of this pass, and a read after the call of its drain hook shows it unhealthy."""
+    """Whether a VM ran well until the call of its drain hook, and a later read of the same pass shows it unhealthy."""
     was_down = any(name == member.name for name, *_ in context.memory.not_serving_since)
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
     return is_unhealthy and not was_down and bool(_drain_answers(context, member))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import cycle
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
@@ -13,6 +13,7 @@ from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
+from providers.middleware import Call, Middleware
 from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
@@ -23,9 +24,10 @@ from tests.harness.tangled_fleet import set_health
 from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.slow
+T = TypeVar("T")
 
 
 class ClosingFleet(Web):
@@ -599,3 +601,32 @@ def restarted_with_pending_cancel(cure: Cure | None) -> ClosingFleet:
     web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, cured_by=cure))
     web.until(lambda: web.sent("restart"))
     return web
+
+
+@pytest.mark.parametrize("recovers", ["before the list", "after the list"])
+def test_recovery_just_before_the_hook(recovers: str) -> None:
+    """A VM that recovers in the pass that calls its hook keeps its job, although the next read already shows it closed."""
+
+    def close(call: HookCall) -> HookResult:
+        set_health(web, call.member, Health.UNHEALTHY)
+        return HookResult.PENDING
+
+    class RecoversAfterList(Middleware):
+        async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+            answer = await call_next()
+            if call is Call.LIST and not web.hooks.called:
+                set_health(web, vm(1), Health.HEALTHY)
+            return answer
+
+    web = Web(hooks={"close": close}, drain={"hooks": ["close"], "timeoutMinutes": 30})
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.run(2)
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    if recovers == "before the list":
+        set_health(web, vm(1), Health.HEALTHY)
+    else:
+        web.provider = RecoversAfterList(web.provider)
+    web.run(20)
+    assert web.hooks.called
+    assert not web.names("delete")
