@@ -41,7 +41,7 @@ class GroundTruth:
     ``deleted_were_created`` when each of these VMs was created. ``deleted_without_host`` are VMs of the emulator that
     had none yet when they were deleted. ``creations_sent`` are the recent creations with the desired replicas at their time,
     ``deletions_sent`` the time and the desired replicas of the latest deletion in each fleet, ``wanted_at_deletion`` those for
-    each deleted VM, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
+    each VM that a scale-in has deleted, ``created`` the names of all VMs created, ``pools`` their pools. ``ignored_deletions`` were accepted by Azure and
     not carried out. ``last_reported`` is the last status of each fleet by process. ``disruptions`` are the times and
     zones of deletions of running VMs that no spec asked for. ``approved_deletions`` are, for each approval, how
     many VMs existed when it was first used, and those deleted under it. ``moved`` has the requests with which a

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from providers.base import Health
+from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault, Hooks
 from tests.harness.simulation.process import PROCESS
@@ -91,7 +92,8 @@ class SimulatedHooks:
         elif kind is Hooks.FAILING or (kind is Hooks.FLAKY and world.rng.random() < 0.5):
             result = HookResult.FAILED
         if call.phase is HookPhase.DRAIN:
-            if not (works or call.member in self.drained):
+            has_started = vm and vm.life.phase is Phase.RUNNING and world.checker.is_set_up(vm)
+            if has_started and not (works or call.member in self.drained):
                 self._broken_before.add(call.member)
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()

@@ -178,7 +178,8 @@ class InvariantChecker(GroundTruth):
             if change.intent and change.intent.fleet:
                 change.wanted = self.wanted(process, change.intent.fleet)
                 self.deletions_sent[change.ref.id] = (self.world.now, change.wanted)
-                self.wanted_at_deletion |= dict.fromkeys(change.names, change.wanted)
+                surplus = (vm for vm in change.names if change.intent.reasons.get(vm) == "ScaleIn")
+                self.wanted_at_deletion |= dict.fromkeys(surplus, change.wanted)
             deletions.note_replacements(self, change)
             deletions.one_zone_at_a_time(self, change)
             deletions.only_own_vms_deleted(self, process, change)

@@ -133,7 +133,8 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         yield from _drained_voter_is_spare(one)
         return
     # For all that anyone can see, a person has asked for the replacement of a broken VM.
-    if one.reason == "Asked" and is_drained and truth.world.hooks.hides_recovery(one.vm.name):
+    is_asked_to_go = one.reason == "Asked" and one.action is Action.REPLACE
+    if is_asked_to_go and is_drained and truth.world.hooks.hides_recovery(one.vm.name):
         return
     # A person may drain one VM of each pool: docs/concepts/disruptions.md, "Commands for single VMs".
     is_asked = one.action is Action.DRAIN and any(
