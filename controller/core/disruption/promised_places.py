@@ -56,9 +56,16 @@ def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
         return False
     pool, domain = _place(context, member)
     is_lost = member.name in context.lost or member.name in about_to_be_evicted(context)
-    if is_lost or domain in outage.failing_domains(context):
+    if is_lost or domain in outage.failing_domains(context) or _serves_for_vacancy(context, member):
         return False
     return not _yields_to_second_try(context, pool, domain)
+
+
+def _serves_for_vacancy(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is a helper without a place of its own. Its successor belongs in the vacancy."""
+    pool = context.pools[member.name].name
+    has_vacancy = any(name == pool for name, _ in _vacancies(context))
+    return has_vacancy and member in find_misplaced(context)
 
 
 def _yields_to_second_try(context: PlanningContext, pool: str, origin: str) -> bool:

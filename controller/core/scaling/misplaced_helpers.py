@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.budget import budget_of
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.tags import REPLACES
+from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.scaling import scaling
 from controller.core.scaling.substitutes import find_doubles
 
@@ -31,7 +32,15 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
 
     Other additional VMs have the surge first.
     """
-    helpers = find_misplaced(context)
+    awaited = context.decisions.awaited
+    vacant = {pool for pool, _ in awaited.vacant} if awaited else set()
+    helpers = [
+        vm
+        for vm in find_misplaced(context)
+        # A vacancy outlasts a failed probe or a hold of the helper.
+        if context.pools[vm.name].name in vacant
+        or (vm.is_normal and context.blockers.may_delete(vm.name))
+    ]
     if not helpers or context.decisions.replacing or context.surplus() or context.lost:
         return ()
     pool = context.pools[helpers[0].name]
@@ -39,15 +48,13 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
         return ()
     if not budget_of(context.fleet, pool).surge:
         return ()
-    awaited = context.decisions.awaited
-    if awaited and awaited.origins_of(pool.name):
-        return (helpers[0].name,)
     changes = scaling.scale(context, [vm for vm in counted if vm is not helpers[0]])
     placed = (change.placed for change in changes if change.pool is pool and change.placed)
-    domains = (choice.cell.domain for result in placed for choice in result.choices)
+    domains = {choice.cell.domain for result in placed for choice in result.choices}
     origin = context.topology.domain_of(helpers[0])
     is_better = any(_is_better(context, pool.name, origin, domain) for domain in domains)
-    return (helpers[0].name,) if is_better else ()
+    is_awaited_elsewhere = pool.name in vacant and origin not in domains
+    return (helpers[0].name,) if is_better or is_awaited_elsewhere else ()
 
 
 def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list[Member]:
@@ -65,7 +72,7 @@ def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list
         for vm in (context.by_phase.active if doubles else ())
         if vm.name in doubles and doubles[vm.name] == vm.instance.tags.get(REPLACES)
         if vm.instance.created_at and context.now < vm.instance.created_at + _TEMPORARY_FOR
-        if vm.is_normal and context.blockers.may_delete(vm.name)
+        if not is_off_on_purpose(context, vm)
         if has_better(context.pools[vm.name].name, context.topology.domain_of(vm))
     ]
 

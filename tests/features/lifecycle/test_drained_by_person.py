@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -355,7 +356,24 @@ def test_request_awaits_a_vm_set_down(action: Action, drain: dict[str, int] | No
     assert web.stalls_of_single_passes(3) == ["Availability"] * 3
 
 
-def test_helper_leaves_vacancy_open() -> None:
+def _fails_for_a_moment(web: Web) -> None:
+    set_health(web, vm(4), Health.UNHEALTHY)
+    web.run(2)
+    set_health(web, vm(4), Health.HEALTHY)
+
+
+def _is_held_for_a_while(web: Web) -> None:
+    web.hold(vm(4))
+    web.run(15)
+    web.hold(vm(4), value=None)
+
+
+@pytest.mark.parametrize(
+    "to_helper",
+    [lambda _: None, _fails_for_a_moment, _is_held_for_a_while, lambda web: web.ask(vm(4))],
+    ids=["nothing", "unhealthy", "held", "replaced"],
+)
+def test_helper_leaves_vacancy_open(to_helper: Callable[[Web], None]) -> None:
     """The additional VM of a restart serves for a drained VM that is replaced, but only until the full zone of that VM has room."""
     web = Web(drain={"timeoutMinutes": 2}, update=quick(0, maxSurge=1))
     home = web.vms[vm(3)].zone
@@ -365,7 +383,9 @@ def test_helper_leaves_vacancy_open() -> None:
     web.ask(vm(3), action=Action.DRAIN)
     web.until(lambda: vm(3) not in web.serving)
     web.ask(vm(3))
-    web.run(60)
+    web.run(20)
+    to_helper(web)
+    web.run(40)
     assert (web.serving, web.stalled) == ({vm(1), vm(2), vm(4)}, "Promise")
     web.until(lambda: web.new_process() or web.last.converged, 240)
     assert web.zones == {"1": 1, "2": 1, "3": 1}
