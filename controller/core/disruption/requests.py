@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import Candidate, Effect, begun
+from controller.core.disruption.drain_hooks import may_hide_result
 from controller.core.disruption.spot_notices import about_to_be_evicted
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
@@ -71,7 +72,8 @@ def _is_carried_out(context: PlanningContext, member: Member, record: Disruption
     """Whether the action has ended, and the VM serves again if it should. If that takes too long, it is left to repair."""
     if record.acted_at is None:
         return record.action is Action.START and member.instance.power_state is PowerState.RUNNING
-    if context.now >= record.acted_at + progress_deadline(context.fleet):
+    is_overdue = context.now >= record.acted_at + progress_deadline(context.fleet)
+    if is_overdue and not may_hide_result(context, member):
         return True
     is_as_asked = record.is_by_person or context.health[member.name] is Answer.YES
     return is_as_asked and not record.is_in_progress(member.instance, context.now)

@@ -630,3 +630,17 @@ def test_recovery_just_before_the_hook(recovers: str) -> None:
     web.run(20)
     assert web.hooks.called
     assert not web.names("delete")
+
+
+@pytest.mark.parametrize("cure", [Cure.RESTART, Cure.REIMAGE])
+def test_requested_restart_outlasts_its_cancel(cure: Cure) -> None:
+    """A rollout takes a VM that a person has restarted for broken only after `Cancel`, also if the progress deadline is over by then."""
+    web = ClosingFleet(update=quick(progressDeadlineMinutes=5))
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed, cured_by=cure))
+    web.run(2)
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.edit(NEW)
+    web.from_cron(90)
+    assert web.kinds(vm(1))[:3] == ["drain", "restart", "restore"]
+    assert vm(1) in web.names("delete")
