@@ -271,6 +271,8 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
 
     A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
     """
+    if context.fleet.scale_in.deallocates:
+        return Counter()  # The work would start such a VM again as soon as it is off.
     staying = context.pools.keys() - {work.member.name for work in works}
     down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
     taken = {context.pools[name].name for name in down}

@@ -11,6 +11,7 @@ from controller.core.model import tags
 from controller.core.protection import large_removal
 from controller.spec.values import Action
 from providers.base import PowerOperation, TagChange
+from providers.operations import SingleDelete
 from providers.simulated.world.scenario import (
     Call,
     CallFailure,
@@ -336,3 +337,19 @@ def test_started_successor_gets_no_twin() -> None:
     web.ask(first, second)
     web.until(lambda: web.sent("create"))
     assert (web.names("start"), web.vms[vm(4)].tags[tags.REPLACES]) == ([kept], second)
+
+
+def test_broken_kept_successor_is_started_once() -> None:
+    """An unhealthy former successor is not switched on and off without end while it stands in for a lost VM and another is replaced."""
+    repair = {"actions": ["Replace"], "graceMinutes": 10}
+    web = ScalingFleet(4, autoscale=autoscale(), scaleIn={"how": "Deallocate"}, repair=repair)
+    web.scale(3, minutes=600)
+    web.converge()
+    (kept,) = web.names("deallocate")
+    original, asked, lost = sorted(web.serving)
+    web.by_hand(kept, TagChange({tags.REPLACES: original}))
+    web.region.make_unhealthy(kept)
+    web.by_hand(lost, SingleDelete())
+    web.ask(asked)
+    web.run(120)
+    assert (web.names("start"), web.names("delete")) == ([kept], [kept, asked]), web.transcript()
