@@ -519,9 +519,14 @@ def _without_hold(tags: Mapping[str, str]) -> dict[str, str]:
 
 
 def _asks_for(fleet: Fleet) -> tuple[object, ...]:
-    """Without metrics, ``maxReplicas`` does not say how many VMs are left."""
+    """Without metrics, ``maxReplicas`` does not say how many VMs are left. Nor does the warm pool, whose VMs need no approval."""
     numbers = [
-        (pool.replicas, pool.autoscale if pool.autoscale and pool.autoscale.metrics else None)
+        (
+            pool.replicas,
+            replace(pool.autoscale, warm_members=0)
+            if pool.autoscale and pool.autoscale.metrics
+            else None,
+        )
         for pool in fleet.pools
     ]
     return fleet.ref, fleet.absent, numbers
