@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 from controller.core.context import scale_set_tags
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.existing_set import zones_to_write
+from controller.core.model.reasons import Reason
 from controller.core.model.snapshots import parse_serials, read_snapshot
 from controller.core.model.steps import Create, Delete, DeleteSet, EnsureSet, MarkSet, Tag, Traffic
-from controller.core.protection import deletion_blockers, limits
+from controller.core.protection import approval_tokens, deletion_blockers, limits
 from controller.core.requeue import polling
 from controller.core.scaling import deletion_check
 from controller.engine.execute.outcome import PASS_ENDING_ERRORS, Verb, accepted, not_sent, refused
@@ -38,6 +39,7 @@ _UPDATES = frozenset({Verb.MARK, Verb.RESERVE, Verb.APPROVE, Verb.SETTLE})
 """Actions that update the tags of an existing scale set."""
 _ENDED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
 _COUNT_NOT_RECORDED = "it waits until the scale set has recorded the new number of VMs"
+_APPROVAL_NOT_CLOSED = "it is adopted when the scale set has recorded the end of the last approval"
 _NOT_READY = "the scale set is not ready yet; the next pass continues"
 _ENDS_THE_PASS = (Conflict, OutcomeUnknown, *PASS_ENDING_ERRORS)
 _CHANGED_MEANWHILE = "the scale set was changed by another process; the next pass observes it again"
@@ -151,6 +153,30 @@ def has_counts(work: ExecutionContext, progress: Progress) -> bool:
         needed.add(tags.VACATED)
     wanted = (one for one in work.plan.records if one[0] in needed)
     return all(tag_values.joined(found, name) == value for name, value in wanted)
+
+
+async def close_approval(
+    work: ExecutionContext, progress: Progress
+) -> tuple[ExecutionContext, Progress]:
+    """Record the end of the approval in use before a VM is adopted, or it would cover that VM. If that fails, the returned plan adopts none."""
+    adoptions = [
+        step for step in work.plan.steps if isinstance(step, Tag) and step.reason is Reason.ADOPT
+    ]
+    if not (adoptions and _has_open_approval(work, progress)):
+        return work, progress
+    progress = await write_settled(work, progress)
+    if not _has_open_approval(work, progress):
+        return work, progress
+    unsent = (not_sent(Verb.TAG, step.instance, _APPROVAL_NOT_CLOSED) for step in adoptions)
+    others = tuple(step for step in work.plan.steps if step not in adoptions)
+    return replace(work, plan=replace(work.plan, steps=others)), progress.with_outcomes(*unsent)
+
+
+def _has_open_approval(work: ExecutionContext, progress: Progress) -> bool:
+    """Whether the scale set still has an approval in use that the plan ends or replaces."""
+    stored = progress.scale_set.tags.get(tags.APPROVED) if progress.scale_set else None
+    is_outdated = work.plan.approved not in {"", stored}
+    return is_outdated and bool(approval_tokens.parse(stored).in_use(work.clock.now))
 
 
 async def delete_set(work: ExecutionContext, progress: Progress) -> Progress:

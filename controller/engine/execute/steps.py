@@ -51,6 +51,7 @@ from controller.engine.execute.outcome import (
     refused,
 )
 from controller.engine.execute.scale_set_writes import (
+    close_approval,
     delete_set,
     ensure_set,
     mark_set,
@@ -97,6 +98,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await mark_set(work, progress)
     progress = await reserve(work, progress)
     work, progress = await record_counts(work, progress)
+    work, progress = await close_approval(work, progress)
     progress = await change_locks(work, progress)
     urgent_tags, copies = _tag_steps(work.plan)
     progress = await change_tags(work, progress, _of_stored_records(work, progress, urgent_tags))

@@ -10,6 +10,7 @@ import pytest
 
 from controller.core import guard
 from controller.core.later_steps import with_later_steps
+from controller.core.model import tags
 from controller.core.model.steps import Delete
 from controller.core.plan import observe_context
 from controller.core.rollout import control
@@ -18,7 +19,14 @@ from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
-from providers.simulated.world.scenario import BadTemplate, CreationFault, CreationOutcome
+from providers.simulated.world.scenario import (
+    BadTemplate,
+    Call,
+    CallFailure,
+    CallFault,
+    CreationFault,
+    CreationOutcome,
+)
 from tests.harness.running_fleet import (
     IMAGE,
     NEW,
@@ -587,3 +595,19 @@ def test_withdrawn_successor_spares_adopted_vm() -> None:
         web.by_hand(name, PowerOperation.DEALLOCATE)
     web.run(30)
     assert web.sent("delete") == []
+
+
+def test_adoption_awaits_end_of_last_approval() -> None:
+    """The approval of one adoption covers no later one, although the scale set could not be written when that began."""
+    web = RunningFleet()
+    create_by_hand(web, "anna", "1", {})
+    create_by_hand(web, "bert", "2", {})
+    web.edit(adopt=["anna"])
+    web.run(5)
+    web.approve()
+    web.until(lambda: web.sent("delete"))
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=2),))
+    web.edit(adopt=["anna", "bert"])
+    web.run(30)
+    assert (len(web.names("delete")), web.stalled) == (1, "ApprovalNeeded")
+    assert tags.ADOPTED in web.vms["bert"].tags
