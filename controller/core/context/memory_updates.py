@@ -107,11 +107,10 @@ def hooks_act_since(observed: Observed) -> dict[str, datetime]:
         return {}
     pace = read_pace(observed)
     unaffected = {vm.name for vm in observed.owned if number_of(vm) in pace.served_closed}
-    # The recorded start is up to a minute too late.
     return {
-        name: record.first_drained_at - timedelta(minutes=1)
+        name: record.hooks_act_from
         for name, record in records.items()
-        if record.first_drained_at and not record.acted_at
+        if record.hooks_act_from and not record.acted_at
         if record.action is Action.DRAIN or (pace.drain_hooks and name not in unaffected)
     }
 

@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 
 SETTLE_TIME = timedelta(minutes=2)
 """For this long after a request, a VM may be shown as it was before."""
+START_ROUNDING = timedelta(minutes=1)
+"""The recorded start of a drain is up to this much too late."""
 
 _REASONS = {
     "a": Reason.ASKED,
@@ -153,6 +155,11 @@ class DisruptionRecord:
     def first_drained_at(self) -> datetime | None:
         """The start of the drain as first recorded. It identifies the drain, and hooks may have acted from then on."""
         return self.drained_at and self.drained_at - timedelta(minutes=self.postponed)
+
+    @property
+    def hooks_act_from(self) -> datetime | None:
+        """The earliest time at which the hooks of its drain may be called, and so make the probe fail."""
+        return self.first_drained_at and self.first_drained_at - START_ROUNDING
 
     @property
     def has_no_traffic(self) -> bool:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import repair
 from controller.core.disruption.candidate import Effect
+from controller.core.disruption.disruption_records import START_ROUNDING
 from controller.core.disruption.pace import read_pace
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.hooks import HookPhase, HookResult
@@ -29,8 +30,6 @@ if TYPE_CHECKING:
 
 _PROBE_DELAY = timedelta(minutes=2)
 """If a hook makes the probe fail, Azure shows that within this time."""
-_BEFORE = timedelta(minutes=1)
-"""The recorded start of a drain is up to this much too late."""
 
 
 @once_per_context
@@ -46,24 +45,20 @@ def hung_vms(context: PlanningContext) -> frozenset[str]:
 def drain_start(context: PlanningContext, member: Member) -> datetime:
     """Return the start to record for a drain that begins now. It is late enough to show that an unhealthy VM failed before."""
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
-    return max(context.now, context.since(member) + _BEFORE) if is_unhealthy else context.now
+    return max(context.now, context.since(member) + START_ROUNDING) if is_unhealthy else context.now
 
 
 def earliest_request(context: PlanningContext, record: DisruptionRecord) -> datetime:
     """Return when the hooks may first be called. A failure that they caused earlier would count as one from before the drain."""
-    first, drain = record.first_drained_at, context.fleet.drain
-    return (
-        first - _BEFORE
-        if first and record.is_provisional and drain and drain.hooks
-        else context.now
-    )
+    first, drain = record.hooks_act_from, context.fleet.drain
+    return first if first and record.is_provisional and drain and drain.hooks else context.now
 
 
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:
     """Whether a VM that does not serve was already so before its drain began."""
     record = context.disruption_records.get(member.name)
-    started = (record and record.first_drained_at) or context.now
-    return context.health[member.name] is Answer.NO and context.since(member) <= started - _BEFORE
+    started = (record and record.hooks_act_from) or context.now - START_ROUNDING
+    return context.health[member.name] is Answer.NO and context.since(member) <= started
 
 
 def failed_after_call(context: PlanningContext, member: Member) -> bool:

@@ -5,7 +5,6 @@ Such a VM is deleted at once, so only a streak in ``evenkeel-disruptions`` shows
 
 from __future__ import annotations
 
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.candidate import begun
@@ -76,9 +75,8 @@ def _has_failed_in_drain(
     context: PlanningContext, member: Member, record: DisruptionRecord
 ) -> bool:
     is_young = context.now < (member.instance.created_at or context.now) + PROVEN_AFTER
-    if member.adopted or not is_young or record.first_drained_at is None:
+    if member.adopted or not is_young or record.hooks_act_from is None:
         return False
     is_starting = context.availability[member.name].is_starting
     has_failed = context.health[member.name] is not Answer.YES and not is_starting
-    # The recorded start is up to a minute too late.
-    return has_failed and context.since(member) >= record.first_drained_at - timedelta(minutes=1)
+    return has_failed and context.since(member) >= record.hooks_act_from

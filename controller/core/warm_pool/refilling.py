@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.cost.planning import allowance_after
@@ -32,9 +31,6 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member
     from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
-
-_ROUNDING = timedelta(minutes=1)
-"""The start of a drain is rounded up by at most this."""
 
 
 def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None:
@@ -120,8 +116,8 @@ def _is_reusable(context: PlanningContext, pool: Pool, member: Member) -> bool:
     if record and (record.as_requested.reason is not Reason.SCALE_IN or record.stays_drained):
         return False
     # A drain hook may have made its probe fail.
-    started = record.first_drained_at if record and drain_hooks.of_spec(context) else None
-    was_well = started is not None and context.since(member) >= started - _ROUNDING
+    started = record.hooks_act_from if record and drain_hooks.of_spec(context) else None
+    was_well = started is not None and context.since(member) >= started
     return (
         (context.health[member.name] is Answer.YES or was_well)
         and not first_boot_ends(context, pool, member)
