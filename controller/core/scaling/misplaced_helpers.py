@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from controller.core.disruption.budget import budget_of
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.tags import REPLACES
-from controller.core.protection.disruption_blockers import is_off_on_purpose
 from controller.core.scaling import scaling
 from controller.core.scaling.substitutes import find_doubles
 
@@ -37,7 +36,7 @@ def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[st
     helpers = [
         vm
         for vm in find_misplaced(context)
-        # A vacancy outlasts a failed probe or a hold of the helper.
+        # A vacancy outlasts a failed probe, a drain or a hold of the helper.
         if context.pools[vm.name].name in vacant
         or (vm.is_normal and context.blockers.may_delete(vm.name))
     ]
@@ -72,7 +71,6 @@ def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list
         for vm in (context.by_phase.active if doubles else ())
         if vm.name in doubles and doubles[vm.name] == vm.instance.tags.get(REPLACES)
         if vm.instance.created_at and context.now < vm.instance.created_at + _TEMPORARY_FOR
-        if not is_off_on_purpose(context, vm)
         if has_better(context.pools[vm.name].name, context.topology.domain_of(vm))
     ]
 

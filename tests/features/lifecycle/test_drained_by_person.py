@@ -12,12 +12,14 @@ from controller.core.disruption.disruption_records import format_records
 from controller.core.disruption.power import records_before_request
 from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
+from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.base import Health, Priority
 from providers.errors import Transient
 from providers.simulated.world import backend_pools
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
+from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, vm
 from tests.harness.tangled_fleet import set_health
@@ -368,10 +370,23 @@ def _is_held_for_a_while(web: Web) -> None:
     web.hold(vm(4), value=None)
 
 
+def _is_drained_for_a_while(web: Web) -> None:
+    web.missing = 1
+    web.ask(vm(4), action=Action.DRAIN)
+    web.run(10)
+    command(web, ActionName.DRAIN, instance=vm(4), cancel=True)
+
+
 @pytest.mark.parametrize(
     "to_helper",
-    [lambda _: None, _fails_for_a_moment, _is_held_for_a_while, lambda web: web.ask(vm(4))],
-    ids=["nothing", "unhealthy", "held", "replaced"],
+    [
+        lambda _: None,
+        _fails_for_a_moment,
+        _is_held_for_a_while,
+        _is_drained_for_a_while,
+        lambda web: web.ask(vm(4)),
+    ],
+    ids=["nothing", "unhealthy", "held", "drained", "replaced"],
 )
 def test_helper_leaves_vacancy_open(to_helper: Callable[[Web], None]) -> None:
     """The additional VM of a restart serves for a drained VM that is replaced, but only until the full zone of that VM has room."""
