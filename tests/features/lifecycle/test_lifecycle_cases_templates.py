@@ -13,6 +13,7 @@ from controller.core.status.step_reasons import reasons_of
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.services import Services
 from providers.base import ScaleSetSnapshot, TagChange
+from providers.operations import SingleDelete
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -512,3 +513,20 @@ def test_vm_resized_after_joining_is_only_reported() -> None:
     resize(web, vm(1), "Standard_D4s_v5")
     web.run(30)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_resizing_the_only_joined_vms() -> None:
+    """A VM that a person resizes also stays if its idle pool has only VMs that have joined it."""
+    small = {"name": "small", "replicas": 3, "sizes": ["Standard_D2s_v5"], "template": template()}
+    large = small | {"name": "large", "replicas": 1, "sizes": [*small["sizes"], "Standard_E2s_v5"]}
+    web = RunningFleet(update=quick(), **pools() | {"pools": [small, large]})
+    web.edit(pools=[large | {"replicas": 3}])
+    web.run(10)
+    web.by_hand(vm(4), SingleDelete())
+    web.edit(pools=[large | {"replicas": 2}])
+    web.run(20)
+    web.forget()
+    joined = next(name for name, found in web.vms.items() if found.tags[tags.POOL] == "large")
+    resize(web, joined, "Standard_D4s_v5")
+    web.run(30)
+    assert not web.sent("create", "delete")
