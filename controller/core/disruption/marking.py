@@ -271,18 +271,21 @@ def _broken_leftovers(context: PlanningContext, works: Collection[Work]) -> Coun
 
     A VM that is down itself waits for no substitute. Its work takes the surplus, or the scale-in would delete one VM too many.
     """
-    if context.fleet.scale_in.deallocates:
-        return Counter()  # The work would start such a VM again as soon as it is off.
     staying = context.pools.keys() - {work.member.name for work in works}
     down = (work.member.name for work in works if context.health[work.member.name] is Answer.NO)
     taken = {context.pools[name].name for name in down}
-    return Counter(
+    found = Counter(
         context.pools[vm.name].name
         for vm in context.by_phase.unhealthy
         if vm.name in staying and vm.instance.tags.get(REPLACES) in staying
         if context.health[vm.name] is Answer.NO and context.blockers.may_delete(vm.name)
         if context.pools[vm.name].name not in taken
     )
+    if not (found and context.fleet.scale_in.deallocates):
+        return found
+    # One that stands in for a missing VM would be started again as soon as it is off.
+    succeeded = (work.member.name for work in works if work.member.name in successors(context))
+    return found & (context.surplus() - Counter(context.pools[name].name for name in succeeded))
 
 
 def _leftovers(context: PlanningContext, replaced: Collection[str]) -> Counter[str]:

@@ -353,3 +353,18 @@ def test_broken_kept_successor_is_started_once() -> None:
     web.ask(asked)
     web.run(120)
     assert (web.names("start"), web.names("delete")) == ([kept], [kept, asked]), web.transcript()
+
+
+def test_broken_successor_gives_way_to_substitute() -> None:
+    """A restart gets a substitute of its own, and the unhealthy successor of a VM that stays after all keeps its disks."""
+    web = ScalingFleet(
+        3, autoscale=autoscale(), scaleIn={"how": "Deallocate"}, update=quick(maxSurge=2)
+    )
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(vm(4))
+    web.run(3)
+    web.hold(vm(1))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
+    web.until(lambda: web.sent("restart"), 20)
+    assert web.kinds(vm(4))[-1] == "deallocate"
