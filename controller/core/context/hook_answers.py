@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.disruption.pace import read_pace
+from controller.core.model.availability import Phase
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.serials import number_of
@@ -46,7 +47,11 @@ def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) 
     # A read by name may have shown a recovery. The next one may already show what a drain hook has done.
     called = {one.call.member for one in answers if one.call.phase is HookPhase.DRAIN}
     running = called - {vm.name for vm in observed.abnormal}
-    down = tuple(entry for entry in memory.not_serving_since if entry[0] not in running)
+    down = tuple(
+        (name, phase, since)
+        for name, phase, since in memory.not_serving_since
+        if name not in running or phase is Phase.RUNNING
+    )
     return replace(memory, hook_answers=(*kept, *new), not_serving_since=down)
 
 
