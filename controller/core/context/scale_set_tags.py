@@ -79,7 +79,9 @@ def after_pass(
     if not observed.exists or naming.refusal(fleet, observed):
         return None
     if current is None and not (has_records or (plan.set_up and observed.managed)):
-        return _after_first_adoption(fleet, observed, plan)
+        first = _after_first_adoption(fleet, observed, plan)
+        is_recorded = plan.approved in {"", found.get(tags.APPROVED)}
+        return first if is_recorded else {**(first or found), tags.APPROVED: plan.approved}
     written = _base(fleet, found, now) | _approvals(observed, plan, now)
     written |= _unavailable(memory) | _from_plan(plan)
     following = plan.reservation.next

@@ -181,7 +181,10 @@ def _first_token(fleet: Fleet, cause: Cause, direction: Direction | None) -> int
         fleet.absent,
         sorted((pool.name, most_replicas(pool)) for pool in fleet.pools),
     ]
-    if cause is Cause.AUTOSCALE:
+    if cause is Cause.ADOPTION:
+        wanted.append(sorted(name.lower() for name in fleet.adopt))
+    # An adoption hides an edit of the rules, so its approval must not outlast one.
+    if cause in {Cause.AUTOSCALE, Cause.ADOPTION}:
         rules = ((pool.name, basis_of(pool.autoscale)) for pool in fleet.pools if pool.autoscale)
         wanted.append(sorted(rules))
     # With the same replicas, a migration deallocates old VMs, and its way back deletes new ones.

@@ -160,7 +160,10 @@ async def close_approval(
 ) -> tuple[ExecutionContext, Progress]:
     """Record the end of the approval in use before a VM is adopted, or it would cover that VM. If that fails, the returned plan adopts none."""
     adoptions = [
-        step for step in work.plan.steps if isinstance(step, Tag) and step.reason is Reason.ADOPT
+        step
+        for step in work.plan.steps
+        if isinstance(step, Tag) and step.reason is Reason.ADOPT
+        if tags.OWNER in step.tags
     ]
     if not (adoptions and _has_open_approval(work, progress)):
         return work, progress

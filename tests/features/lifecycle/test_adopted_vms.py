@@ -38,6 +38,7 @@ from tests.harness.running_fleet import (
     template,
     vm,
 )
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -611,3 +612,45 @@ def test_adoption_awaits_end_of_last_approval() -> None:
     web.run(30)
     assert (len(web.names("delete")), web.stalled) == (1, "ApprovalNeeded")
     assert tags.ADOPTED in web.vms["bert"].tags
+
+
+def test_unused_approval_covers_no_later_adoption() -> None:
+    """An approval that has deleted nothing yet is not valid for VMs that are adopted after it was given."""
+    web = RunningFleet()
+    create_by_hand(web, "anna", "1", {})
+    create_by_hand(web, "bert", "2", {})
+    web.edit(adopt=["anna"])
+    web.run(5)
+    web.approve()
+    web.edit(adopt=["anna", "bert"])
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_adoption_approves_no_lower_minimum() -> None:
+    """The approval of an adoption does not cover a large edit of `autoscale` that comes during its drain."""
+    web = ScalingFleet(2, autoscale=autoscale(least=20, most=20), drain={"timeoutMinutes": 5})
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna"])
+    web.run(5)
+    web.approve()
+    web.until(lambda: web.sent("drain"))
+    web.edit(autoscale=autoscale(least=2, most=20))
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_approval_ends_without_serial_numbers() -> None:
+    """A scale set in which Evenkeel has created no VM records the end of an approval too, so the next adoption does not wait."""
+    web = RunningFleet(replicas=0)
+    for name, zone in (("anna", "1"), ("bert", "2"), ("carl", "3")):
+        create_by_hand(web, name, zone, {})
+    web.write_tags({})
+    web.new_process()
+    web.edit(replicas=1, adopt=["anna", "bert"])
+    web.run(5)
+    web.approve()
+    web.until(lambda: web.sent("delete"))
+    web.edit(replicas=2, adopt=["anna", "bert", "carl"])
+    web.converge(10)
+    assert tags.ADOPTED in web.vms["carl"].tags
