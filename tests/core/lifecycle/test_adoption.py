@@ -198,7 +198,7 @@ def test_undone_adoption_deletes_nothing_without_approval() -> None:
     first = plan(a_fleet(3, adopt=("legacy-1",)), observed([*own, UNMANAGED]), Memory(), NOW)
     undone = plan(a_fleet(3), observed([*own, after_tags(UNMANAGED, first)]), Memory(), NOW)
     assert batches.delete_batch(a_fleet(3), undone) == ()
-    assert undone.approval == first.approval
+    assert (undone.awaits_approval, undone.approval.why) == (True, first.approval.why)
 
 
 def test_adopted_vm_with_room_is_ordinary() -> None:
