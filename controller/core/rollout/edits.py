@@ -307,16 +307,9 @@ def _of_former_name(
     unedited = [progress for progress in former if versions.has_digest(version, progress.target)]
     shown = {_origin(member.instance.document or {}) for member in own} - {""}
     is_same_kind = origin in shown or not shown
-    earlier = (versions.find_version(context.observed.versions, entry.target) for entry in former)
-    former_sizes = {
-        size.name.lower() for pool_was in filter(None, earlier) for size in pool_was.sizes
-    }
-    # For VMs that have the name and the template of a pool on record, the entry of another would feign an edit, unless it explains a size.
+    # For VMs that have the name and the template of a pool on record, the entry of another template would feign an edit.
     is_settled = key_of_pool(pool.name) in known and all(
-        vm.pool == pool.name
-        and created_from(pool.template, vm.fingerprint)
-        and vm.instance.size.lower() not in former_sizes - sizes
-        for vm in own
+        vm.pool == pool.name and created_from(pool.template, vm.fingerprint) for vm in own
     )
     found = next(iter(unedited or (former if is_same_kind and not is_settled else ())), None)
     return replace(found, key=key_of_pool(pool.name)) if found else None

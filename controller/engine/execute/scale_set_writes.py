@@ -39,7 +39,7 @@ _UPDATES = frozenset({Verb.MARK, Verb.RESERVE, Verb.APPROVE, Verb.SETTLE})
 """Actions that update the tags of an existing scale set."""
 _ENDED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
 _COUNT_NOT_RECORDED = "it waits until the scale set has recorded the new number of VMs"
-_APPROVAL_NOT_CLOSED = "it is adopted when the scale set has recorded the end of the last approval"
+_NOT_RECORDED = "it gets its tags after those of the scale set are updated"
 _NOT_READY = "the scale set is not ready yet; the next pass continues"
 _ENDS_THE_PASS = (Conflict, OutcomeUnknown, *PASS_ENDING_ERRORS)
 _CHANGED_MEANWHILE = "the scale set was changed by another process; the next pass observes it again"
@@ -155,31 +155,33 @@ def has_counts(work: ExecutionContext, progress: Progress) -> bool:
     return all(tag_values.joined(found, name) == value for name, value in wanted)
 
 
-async def close_approval(
+async def record_before_tags(
     work: ExecutionContext, progress: Progress
 ) -> tuple[ExecutionContext, Progress]:
-    """Record the end of the approval in use before a VM is adopted, or it would cover that VM. If that fails, the returned plan adopts none."""
-    adoptions = [
-        step
-        for step in work.plan.steps
-        if isinstance(step, Tag) and step.reason is Reason.ADOPT
-        if tags.OWNER in step.tags
-    ]
-    if not (adoptions and _has_open_approval(work, progress)):
+    """Record what no later pass could tell once VMs have their new tags. If that fails, the returned plan leaves these tags alone."""
+    if _awaiting_records(work, progress):
+        progress = await write_settled(work, progress)
+    waiting = _awaiting_records(work, progress)
+    if not waiting:
         return work, progress
-    progress = await write_settled(work, progress)
-    if not _has_open_approval(work, progress):
-        return work, progress
-    unsent = (not_sent(Verb.TAG, step.instance, _APPROVAL_NOT_CLOSED) for step in adoptions)
-    others = tuple(step for step in work.plan.steps if step not in adoptions)
+    unsent = (not_sent(Verb.TAG, step.instance, _NOT_RECORDED) for step in waiting)
+    others = tuple(step for step in work.plan.steps if step not in waiting)
     return replace(work, plan=replace(work.plan, steps=others)), progress.with_outcomes(*unsent)
 
 
-def _has_open_approval(work: ExecutionContext, progress: Progress) -> bool:
-    """Whether the scale set still has an approval in use that the plan ends or replaces."""
-    stored = progress.scale_set.tags.get(tags.APPROVED) if progress.scale_set else None
-    is_outdated = work.plan.approved not in {"", stored}
-    return is_outdated and bool(approval_tokens.parse(stored).in_use(work.clock.now))
+def _awaiting_records(work: ExecutionContext, progress: Progress) -> list[Tag]:
+    """An approval that is still in use would cover an adopted VM, and a VM in its new pool would start no rollout."""
+    plan, found = work.plan, progress.scale_set.tags if progress.scale_set else {}
+    in_use = approval_tokens.parse(found.get(tags.APPROVED)).in_use(work.clock.now)
+    has_open_approval = bool(in_use) and plan.approved not in {"", found.get(tags.APPROVED)}
+    lacks_rollout = plan.rollout not in {None, tag_values.joined(found, tags.ROLLOUT)}
+    return [
+        step
+        for step in plan.steps
+        if isinstance(step, Tag)
+        if (has_open_approval and step.reason is Reason.ADOPT and tags.OWNER in step.tags)
+        or (lacks_rollout and step.reason is Reason.POOL_CHANGED)
+    ]
 
 
 async def delete_set(work: ExecutionContext, progress: Progress) -> Progress:

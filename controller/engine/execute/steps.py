@@ -51,10 +51,10 @@ from controller.engine.execute.outcome import (
     refused,
 )
 from controller.engine.execute.scale_set_writes import (
-    close_approval,
     delete_set,
     ensure_set,
     mark_set,
+    record_before_tags,
     record_counts,
     reserve,
     write_settled,
@@ -98,7 +98,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     progress = await mark_set(work, progress)
     progress = await reserve(work, progress)
     work, progress = await record_counts(work, progress)
-    work, progress = await close_approval(work, progress)
+    work, progress = await record_before_tags(work, progress)
     progress = await change_locks(work, progress)
     urgent_tags, copies = _tag_steps(work.plan)
     progress = await change_tags(work, progress, _of_stored_records(work, progress, urgent_tags))
