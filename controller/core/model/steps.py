@@ -275,7 +275,7 @@ class Approval:
 
     ``removes_pool``: it is for VMs whose pool is no longer in the spec.
     ``holds_scale_in``: the scale-in of the other pools, or the deletion of the fleet, waits for it.
-    ``in_large_removal``: the deletion is small, but part of a large one.
+    ``in_large_removal``: the deletion is small, or follows from an adoption, and is part of a large one.
     """
 
     token: str

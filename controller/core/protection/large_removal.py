@@ -187,7 +187,8 @@ def new_tag_value(
         new = ScaleInRecord()
     elif approval is not None and waits:
         is_locked = read_only_lock(fleet.ref.id, observed.locks) is not None
-        new = found if is_locked else _with_waiting(found, approval, now)
+        awaited = _as_recorded(fleet, observed, approval)
+        new = found if is_locked else _with_waiting(found, awaited, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
@@ -197,6 +198,15 @@ def new_tag_value(
     else:
         new = ScaleInRecord(found.before, found.since)
     return format_record(new) if new != found else ""
+
+
+def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
+    """A large removal waits with the token of its numbers, because that of an adoption would end with the adopted VMs."""
+    count = approval_tokens.parse(approval_tokens.approved_tag(observed).get(APPROVED)).count
+    is_of_numbers = approval_tokens.is_still_awaited(fleet, approval.token, count, _OF_NUMBERS)
+    if is_of_numbers or not approval.in_large_removal:
+        return approval
+    return replace(approval, token=approval_tokens.deletion_token(fleet, count))
 
 
 def _is_wait_paused(fleet: Fleet, observed: Observed, record: ScaleInRecord) -> bool:

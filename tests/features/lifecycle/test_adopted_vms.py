@@ -19,6 +19,7 @@ from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
+from providers.operations import SingleDelete
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -654,3 +655,18 @@ def test_approval_ends_without_serial_numbers() -> None:
     web.edit(replicas=2, adopt=["anna", "bert", "carl"])
     web.converge(10)
     assert tags.ADOPTED in web.vms["carl"].tags
+
+
+def test_large_deletion_outlasts_an_adopted_vm() -> None:
+    """A large deletion goes on waiting if the VM that `adopt` still names is lost, and ends with the token that is shown then."""
+    web = RunningFleet(replicas=13)
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna"], replicas=14)
+    web.run(5)
+    web.edit(replicas=3)
+    web.run(5)
+    web.by_hand("anna", SingleDelete())
+    web.run(10)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.converge()
