@@ -308,11 +308,13 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
 def _closed_and_needed(observed: Observed, plan: Plan, victims: list[str]) -> set[str]:
     """Return the VMs whose probe may fail only by their drain hooks, if too few others and no victim pass theirs.
 
-    Or if the victims are surplus even if these are dead: enough VMs pass that stay and are neither drained nor replaced.
+    Or if the victims are drained, and surplus even if these are dead: enough VMs serve that stay and are not being replaced.
     """
     passing = {vm.name for vm in observed.owned if vm.instance.health is Health.HEALTHY}
     drained = {name for name, record in records_by_name(observed).items() if record.has_no_traffic}
-    are_surplus = len(passing - drained - {*plan.victims, *plan.replacing}) >= plan.desired > 0
+    running = {vm.name for vm in observed.owned if _phase(observed, vm) is Phase.RUNNING}
+    staying = (passing & running) - drained - {*plan.victims, *plan.replacing}
+    are_surplus = drained.issuperset(victims) and len(staying) >= plan.desired > 0
     if not are_surplus and (len(passing) >= plan.desired or not passing.isdisjoint(victims)):
         return set()
     now, cancelled_at = observed.observed_at, dict(read_pace(observed).closing)
