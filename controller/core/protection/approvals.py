@@ -180,7 +180,7 @@ def approval(  # noqa: PLR0913 -- optional parameters are keywords
     if removed and adopted:
         field = _what_limits(fleet, members)
         why = f"{words}, {adopted} of them because spec.adopt adds VMs; set {field} to {members} to keep all"
-        is_large = in_large_removal or is_large_deletion(removed - adopted, members - adopted)
+        is_large = in_large_removal or is_large_deletion(removed + outside, members)
         needed = approval_for(fleet, Cause.ADOPTION, why, used, now)
         return replace(needed, in_large_removal=is_large)
     large = f"more than {APPROVAL_SHARE_PERCENT} % and more than {APPROVAL_COUNT}"

@@ -175,13 +175,11 @@ def _awaiting_records(work: ExecutionContext, progress: Progress) -> list[Tag]:
     in_use = approval_tokens.parse(found.get(tags.APPROVED)).in_use(work.clock.now)
     has_open_approval = bool(in_use) and plan.approved not in {"", found.get(tags.APPROVED)}
     lacks_rollout = plan.rollout not in {None, tag_values.joined(found, tags.ROLLOUT)}
-    return [
-        step
-        for step in plan.steps
-        if isinstance(step, Tag)
-        if (has_open_approval and step.reason is Reason.ADOPT and tags.OWNER in step.tags)
-        or (lacks_rollout and step.reason is Reason.POOL_CHANGED)
-    ]
+    steps = [step for step in plan.steps if isinstance(step, Tag)]
+    moves = [step for step in steps if lacks_rollout and step.reason is Reason.POOL_CHANGED]
+    adoptions = [step for step in steps if step.reason is Reason.ADOPT and tags.OWNER in step.tags]
+    # A renamed pool takes over its VMs only while it is new, so no adopted VM may get its name first.
+    return moves + adoptions if moves or has_open_approval else []
 
 
 async def delete_set(work: ExecutionContext, progress: Progress) -> Progress:

@@ -670,3 +670,31 @@ def test_large_deletion_outlasts_an_adopted_vm() -> None:
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
     web.approve()
     web.converge()
+
+
+def _pool(name: str, replicas: int, image: str = OLD, size: str = SIZES[0]) -> dict[str, Any]:
+    return {"name": name, "replicas": replicas, "sizes": [size], "template": template(image)}
+
+
+def test_removed_pool_outlasts_an_adopted_vm() -> None:
+    """A scale-in that is large only with a removed pool also goes on waiting if the VM that `adopt` still names is lost."""
+    other = _pool("other", 6, NEW, "Standard_D4s_v5")
+    web = RunningFleet(update=quick(), **pools() | {"pools": [_pool("main", 9), other]})
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna"], pools=[_pool("main", 10), other])
+    web.run(10)
+    web.edit(pools=[_pool("main", 5)])
+    web.run(5)
+    web.by_hand("anna", SingleDelete())
+    web.run(10)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_adoption_waits_with_a_renamed_pool() -> None:
+    """If one edit renames a pool, changes its image and adopts a VM, a failed write of the scale set costs only time."""
+    web = RunningFleet(update=quick(), **pools() | {"pools": [_pool("old", 3)]})
+    create_by_hand(web, "anna", "1", {})
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN),))
+    web.edit(pools=[_pool("new", 4, NEW)], adopt=["anna"])
+    web.run(60)
+    assert (len(web.vms), sorted(web.names("delete"))) == (4, [vm(1), vm(2), vm(3)])
