@@ -170,7 +170,7 @@ async def record_before_tags(
 
 
 def _awaiting_records(work: ExecutionContext, progress: Progress) -> list[Tag]:
-    """An approval that is still in use would cover an adopted VM, and a VM in its new pool would start no rollout."""
+    """Return the steps that wait: an approval still in use would cover an adopted VM, and a VM in its new pool would start no rollout."""
     plan, found = work.plan, progress.scale_set.tags if progress.scale_set else {}
     in_use = approval_tokens.parse(found.get(tags.APPROVED)).in_use(work.clock.now)
     has_open_approval = bool(in_use) and plan.approved not in {"", found.get(tags.APPROVED)}

@@ -600,16 +600,15 @@ def test_withdrawn_successor_spares_adopted_vm() -> None:
 
 
 def test_adoption_awaits_end_of_last_approval() -> None:
-    """The approval of one adoption covers no later one, although the scale set could not be written when that began."""
+    """An approval in use covers no named VM that appears later, although the scale set cannot be written at that time."""
     web = RunningFleet()
     create_by_hand(web, "anna", "1", {})
-    create_by_hand(web, "bert", "2", {})
-    web.edit(adopt=["anna"])
+    web.edit(adopt=["anna", "bert"])
     web.run(5)
     web.approve()
     web.until(lambda: web.sent("delete"))
+    create_by_hand(web, "bert", "2", {})
     web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=2),))
-    web.edit(adopt=["anna", "bert"])
     web.run(30)
     assert (len(web.names("delete")), web.stalled) == (1, "ApprovalNeeded")
     assert tags.ADOPTED in web.vms["bert"].tags
