@@ -1,8 +1,9 @@
 """The tokens of approvals. Each is valid once.
 
 A token is computed from the scale set, the cause, the numbers of VMs to be left, the direction of a migration and a counter
-of approvals, so that labels or a reordered spec do not change it. The scale set's tag ``evenkeel-approved`` has the counter and
-records each used approval before the first VM is deleted. The deletion may then continue for a day, in as many passes as needed.
+of approvals, so that labels or a reordered spec do not change it. That of an adoption also depends on the VMs that it adds.
+The scale set's tag ``evenkeel-approved`` has the counter and records each used approval before the first VM is deleted.
+The deletion may then continue for a day, in as many passes as needed.
 
 The counter of a new scale set starts at a number that depends on its creation time. So a token that was used for a deleted
 scale set is not valid for the next one with the same name. After a loss of the tags it starts anew in the same way.
@@ -13,7 +14,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -21,7 +22,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import most_replicas
 from controller.core.autoscale.replicas import basis_of
 from controller.core.model.steps import Approval
-from controller.core.model.tags import APPROVED, FIRST_COUNT, number_of, parse_time
+from controller.core.model.tags import APPROVED, FIRST_COUNT, SURPLUS, number_of, parse_time
 from controller.core.protection.limits import approval_token
 from controller.spec.values import Direction
 
@@ -68,11 +69,17 @@ class UsedApprovals:
     """The counter of approvals of a scale set, and the last used tokens, the latest first.
 
     ``since`` is when the latest was first used; None if its deletion is complete.
+    ``adopted`` is the ``adopted_number`` of the present VMs, and is not stored.
     """
 
     count: int = 0
     tokens: tuple[str, ...] = ()
     since: datetime | None = None
+    adopted: int = 0
+
+    def number_for(self, cause: Cause) -> int:
+        """Return the number from which the next token for this cause is computed."""
+        return self.count + self.adopted if cause is Cause.ADOPTION else self.count
 
     @property
     def accepts_token_of_text(self) -> bool:
@@ -83,6 +90,19 @@ class UsedApprovals:
         """Return the token under which a deletion may continue; empty if there is none."""
         is_valid = self.since is not None and now - self.since <= VALID_FOR
         return self.tokens[0] if is_valid and self.tokens else ""
+
+
+def read_approvals(fleet: Fleet, observed: Observed) -> UsedApprovals:
+    """Return what the tokens of a fleet depend on beside its spec."""
+    used = parse(approved_tag(observed).get(APPROVED))
+    return replace(used, adopted=adopted_number(fleet, observed.members))
+
+
+def adopted_number(fleet: Fleet, members: Iterable[Member]) -> int:
+    """Return a number for the VMs that adoptions have added. The spec cannot tell: a name may have no VM yet, or be removed."""
+    named = {name.lower() for name in fleet.adopt}
+    added = (vm for vm in members if vm.name.lower() in named or SURPLUS in vm.instance.tags)
+    return number_of(" ".join(sorted(vm.name.lower() for vm in added)))
 
 
 def approved_tag(observed: Observed) -> dict[str, str]:
@@ -132,19 +152,18 @@ def token_in_direction(fleet: Fleet, count: int, cause: Cause, direction: Direct
     return f"{number % _TOKENS:012x}"
 
 
-def deletion_tokens(
-    fleet: Fleet, count: int, causes: tuple[Cause, ...] = _DELETIONS
-) -> frozenset[str]:
+def deletion_tokens(fleet: Fleet, count: int, adopted: int = 0) -> frozenset[str]:
     """Return the tokens of all deletions that could be approved now."""
-    return frozenset(deletion_token(fleet, count, cause) for cause in causes)
+    used = UsedApprovals(count, adopted=adopted)
+    return frozenset(deletion_token(fleet, used.number_for(cause), cause) for cause in _DELETIONS)
 
 
 def is_still_awaited(
-    fleet: Fleet, token: str, count: int, causes: tuple[Cause, ...] = _DELETIONS
+    fleet: Fleet, token: str, used: UsedApprovals, causes: tuple[Cause, ...] = _DELETIONS
 ) -> bool:
     """Whether the token of a recorded wait is for the present numbers. Another direction of a migration ends no wait."""
     return bool(token) and any(
-        token == token_in_direction(fleet, count, cause, direction)
+        token == token_in_direction(fleet, used.number_for(cause), cause, direction)
         for direction in (None, *Direction)
         for cause in causes
     )
@@ -162,13 +181,18 @@ def second_fleet_token(fleet: Fleet, former: str) -> str:
 
 def is_token_of(fleet: Fleet, token: str) -> bool:
     """Whether a token is for something that this spec asks for. Only the scale set shows whether it is still valid."""
+    return token == approval_token(fleet) or _is_for(fleet, token, Cause)
+
+
+def _is_for(fleet: Fleet, token: str, causes: Iterable[Cause]) -> bool:
+    """Whether a token is that of this spec for one of the causes, with any number."""
     if _TOKEN.fullmatch(token) is None:
         return False
     number = int(token, 16)
-    return token == approval_token(fleet) or any(
+    return any(
         (number - _first_token(fleet, cause, _direction(fleet))) * _STEP_INVERSE % _TOKENS
         < _NUMBERS
-        for cause in Cause
+        for cause in causes
     )
 
 
@@ -205,12 +229,11 @@ def approval_for(
     """Return the approval of a deletion with its token, and whether it is given."""
     # Specs may have a token of version 0.1.0, which is that of their text.
     of_text = approval_token(fleet) if used.accepts_token_of_text else ""
-    token = deletion_token(fleet, used.count, cause)
+    token = deletion_token(fleet, used.number_for(cause), cause)
     # When the VMs are adopted, or the rules accepted, the rest of the deletion is an ordinary one.
     causes = (cause, Cause.ADOPTION, Cause.AUTOSCALE) if cause is Cause.REQUESTED else (cause,)
-    continuing = {of_text, *(deletion_token(fleet, used.count - 1, one) for one in causes)}
     in_use = used.in_use(now)
-    if in_use and in_use in continuing:
+    if in_use and (in_use == of_text or _is_for(fleet, in_use, causes)):
         return Approval(in_use, why, given=True)
     given = set((fleet.approval or "").split())
     if of_text and of_text in given and of_text not in used.tokens:

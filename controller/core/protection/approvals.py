@@ -22,9 +22,9 @@ from controller.core.protection.approval_tokens import (
     Cause,
     UsedApprovals,
     approval_for,
-    approved_tag,
     format_used,
     parse,
+    read_approvals,
     token_in_direction,
 )
 from controller.core.protection.limits import (
@@ -146,7 +146,7 @@ def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
 
 def read_used(context: PlanningContext) -> UsedApprovals:
     """Return the approvals of the scale set. Adopting VMs ends the one in use, which was given without them."""
-    used = parse(approved_tag(context.observed).get(APPROVED))
+    used = read_approvals(context.fleet, context.observed)
     return replace(used, since=None) if context.adopting else used
 
 

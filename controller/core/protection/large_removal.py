@@ -30,7 +30,7 @@ from controller.core.model.observed import Removal
 from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPLACEMENTS, Prevented
 from controller.core.model.serials import read_open_serials
-from controller.core.model.tags import APPROVED, REPLACES, SCALED_IN, SUBSTITUTE_FOR, parse_time
+from controller.core.model.tags import REPLACES, SCALED_IN, SUBSTITUTE_FOR, parse_time
 from controller.core.protection import approval_tokens
 from controller.core.protection.deletion_blockers import find_deletion_blockers
 from controller.core.protection.limits import is_large_deletion, is_observe_only
@@ -117,10 +117,10 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     """
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet, observed)
-    tags = {**_tags(observed), **approval_tokens.approved_tag(observed)}
-    used, record = approval_tokens.parse(tags.get(APPROVED)), parse(tags.get(SCALED_IN))
+    used = approval_tokens.read_approvals(fleet, observed)
+    record = parse(_tags(observed).get(SCALED_IN))
     is_old = (
-        approval_tokens.is_still_awaited(fleet, record.waiting, used.count)
+        approval_tokens.is_still_awaited(fleet, record.waiting, used)
         and record.waiting_since is not None
         and now - record.waiting_since > PERIOD
     )
@@ -152,7 +152,7 @@ def must_wait(
         return False
     record = parse(_tags(observed).get(SCALED_IN))
     # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
-    if approval_tokens.is_still_awaited(fleet, record.waiting, used.count, _OF_NUMBERS):
+    if approval_tokens.is_still_awaited(fleet, record.waiting, used, _OF_NUMBERS):
         return True
     members, recorded = _count(fleet, observed, now), record.before_now(now)
     before = max(members, recorded) + evicted
@@ -170,7 +170,7 @@ def waits_with_removed_pool(fleet: Fleet, observed: Observed, used: UsedApproval
     """Whether a scale-in was large together with a removed pool when it was first planned."""
     record, cause = parse(_tags(observed).get(SCALED_IN)), approval_tokens.Cause.POOL_REMOVED
     return record.with_scale_in and approval_tokens.is_still_awaited(
-        fleet, record.waiting, used.count, (cause,)
+        fleet, record.waiting, used, (cause,)
     )
 
 
@@ -202,18 +202,18 @@ def new_tag_value(
 
 def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
     """A large removal waits with the token of its numbers, because that of an adoption would end with the adopted VMs."""
-    count = approval_tokens.parse(approval_tokens.approved_tag(observed).get(APPROVED)).count
-    is_of_numbers = approval_tokens.is_still_awaited(fleet, approval.token, count, _OF_NUMBERS)
+    used = approval_tokens.read_approvals(fleet, observed)
+    is_of_numbers = approval_tokens.is_still_awaited(fleet, approval.token, used, _OF_NUMBERS)
     if is_of_numbers or not approval.in_large_removal:
         return approval
-    return replace(approval, token=approval_tokens.deletion_token(fleet, count))
+    return replace(approval, token=approval_tokens.deletion_token(fleet, used.count))
 
 
 def _is_wait_paused(fleet: Fleet, observed: Observed, record: ScaleInRecord) -> bool:
     """Whether the recorded wait is that of a migration which is only paused."""
-    used = approval_tokens.parse(approval_tokens.approved_tag(observed).get(APPROVED))
+    used = approval_tokens.read_approvals(fleet, observed)
     is_paused = fleet.migration is not None and fleet.migration.direction is Direction.PAUSED
-    return is_paused and approval_tokens.is_still_awaited(fleet, record.waiting, used.count)
+    return is_paused and approval_tokens.is_still_awaited(fleet, record.waiting, used)
 
 
 def _with_waiting(found: ScaleInRecord, approval: Approval, now: datetime) -> ScaleInRecord:

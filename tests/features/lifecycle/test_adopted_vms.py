@@ -614,7 +614,8 @@ def test_adoption_awaits_end_of_last_approval() -> None:
     assert tags.ADOPTED in web.vms["bert"].tags
 
 
-def test_unused_approval_covers_no_later_adoption() -> None:
+@pytest.mark.parametrize("is_undone", [False, True])
+def test_unused_approval_covers_no_later_adoption(*, is_undone: bool) -> None:
     """An approval that has deleted nothing yet is not valid for VMs that are adopted after it was given."""
     web = RunningFleet()
     create_by_hand(web, "anna", "1", {})
@@ -623,8 +624,26 @@ def test_unused_approval_covers_no_later_adoption() -> None:
     web.run(5)
     web.approve()
     web.edit(adopt=["anna", "bert"])
+    web.run(5)
+    if is_undone:
+        web.edit(adopt=["anna"])
+    web.run(25)
+    assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_approval_covers_no_later_vm() -> None:
+    """An approval is not valid for a VM that `adopt` names but that appears only afterwards; the next one is."""
+    web = RunningFleet()
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna", "bert"])
+    web.run(5)
+    web.approve()
+    create_by_hand(web, "bert", "2", {})
     web.run(30)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+    web.approve()
+    web.converge()
+    assert len(web.names("delete")) == 2
 
 
 def test_adoption_approves_no_lower_minimum() -> None:

@@ -11,6 +11,7 @@ from controller.core.protection.limits import approval_token
 from providers.simulated.world.instances import all_shown
 
 if TYPE_CHECKING:
+    from controller.core.model.observed import Member
     from controller.spec.values import Fleet
     from providers.simulated.region import SimulatedRegion
 
@@ -20,18 +21,21 @@ def tokens_for(region: SimulatedRegion, fleet: Fleet, *, every: bool = False) ->
 
     ``every``: also those for deletions that always need an approval.
     """
-    count = _counter(region, fleet)
+    shown = all_shown(region.world.vms.members(fleet.ref), region.clock, region.scenario)
+    members = [read_member(fleet.ref, instance) for instance in shown]
+    count, adopted = (
+        _counter(region, fleet, members),
+        approval_tokens.adopted_number(fleet, members),
+    )
     first = approval_tokens.deletion_token(fleet, count)
-    others = approval_tokens.deletion_tokens(fleet, count) - {first} if every else ()
+    others = approval_tokens.deletion_tokens(fleet, count, adopted) - {first} if every else ()
     return " ".join((approval_token(fleet), first, *sorted(others)))
 
 
-def _counter(region: SimulatedRegion, fleet: Fleet) -> int:
+def _counter(region: SimulatedRegion, fleet: Fleet, members: list[Member]) -> int:
     """Return the counter of approvals by which a plan would compute its token."""
     scale_set = region.world.sets.get(fleet.ref.id.lower())
     found = scale_set.tags if scale_set else {}
     if APPROVED in found or parse_serials(found.get(SERIALS)):
         return approval_tokens.parse(found.get(APPROVED)).count
-    shown = all_shown(region.world.vms.members(fleet.ref), region.clock, region.scenario)
-    members = (read_member(fleet.ref, instance) for instance in shown)
     return approval_tokens.count_after_loss(vm for vm in members if vm.owned)
