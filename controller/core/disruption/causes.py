@@ -238,7 +238,14 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
         has_run = context.availability[one.member.name].phase is not Phase.CREATING
         if has_run and one.member.instance.power_state is PowerState.UNKNOWN:
             one = one.hindered(_UNSEEN, Effect.HALTS)
+    one = one.hindered(_reopening(context, one), Effect.DELAYS)
     return _in_window(context, one) if one.is_scheduled and context.fleet.update.windows else one
+
+
+def _reopening(context: PlanningContext, one: Candidate) -> Blocked | None:
+    """Return that work which can wait would take a VM for broken although it may work again."""
+    may_work = one.is_scheduled and drain_hooks.may_hide_cure(context, one.member)
+    return Blocked(Prevented.DRAINING, "its drain is undone first") if may_work else None
 
 
 def _incomplete(context: PlanningContext, one: Candidate) -> Blocked | None:

@@ -13,7 +13,12 @@ from typing import TYPE_CHECKING
 from controller.core.context import hook_answers
 from controller.core.context.memory_updates import failure_of, unconfirmed_traffic
 from controller.core.disruption import closed_vms, drain_hooks
-from controller.core.disruption.hung import earliest_request, failed_before_drain, hung_vms
+from controller.core.disruption.hung import (
+    PROBE_DELAY,
+    earliest_request,
+    failed_before_drain,
+    hung_vms,
+)
 from controller.core.disruption.pace import read_pace
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer, is_off
@@ -39,6 +44,7 @@ _OF_BROKEN_VMS = frozenset({Reason.UNHEALTHY, Reason.FAILED})
 _IGNORE_JOBS = frozenset({*_OF_BROKEN_VMS, Reason.STOPPED, Reason.POOL_REMOVED})
 """Repairs do not wait for ``idleFirst``, and its metric is not read for a pool that the spec no longer has."""
 _BEGINS = "the drain begins"
+_AWAITS_PROBE = Blocked(Prevented.IN_PROGRESS, "it must pass its health probe again")
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,12 +252,28 @@ def restoring(context: PlanningContext, member: Member) -> DrainState:
         if waits := hook_answers.cancel_wait(context.fleet, call, answer, since):
             return DrainState(waits, calls=calls)
     state = _allowing_traffic(context, member)
-    if state.waits or not member.is_closed:
+    if state.waits:
         return state
-    until = closed_vms.reopens_by(context.observed, member, context.now)
-    return DrainState(
-        Blocked(Prevented.IN_PROGRESS, "it must pass its health probe again", until=until)
-    )
+    if member.is_closed:
+        until = closed_vms.reopens_by(context.observed, member, context.now)
+        return DrainState(replace(_AWAITS_PROBE, until=until))
+    if drain_hooks.may_hide_cure(context, member):
+        until = _cancelled_at(context, calls, since) + PROBE_DELAY
+        if context.now < until:
+            # With the calls, the scale set keeps the time for the next process.
+            return DrainState(replace(_AWAITS_PROBE, until=until), calls=calls)
+    return state
+
+
+def _cancelled_at(
+    context: PlanningContext, calls: tuple[HookCall, ...], first_call: datetime | None
+) -> datetime:
+    """Return when the last hook was done. A new process knows only when they were first called."""
+    if context.memory.is_first_pass:
+        return first_call or context.now
+    answers = (hook_answers.last_answer(context.memory, call) for call in calls)
+    times = (answer.done_since for answer in answers if answer and answer.done_since)
+    return max(times, default=first_call or context.now)
 
 
 def _allowing_traffic(context: PlanningContext, member: Member) -> DrainState:

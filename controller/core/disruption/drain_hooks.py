@@ -14,6 +14,7 @@ from controller.core.disruption.disruption_records import SETTLE_TIME, key_of, r
 from controller.core.disruption.pace import read_pace
 from controller.core.model import roles
 from controller.core.model.availability import Phase
+from controller.core.model.reasons import Reason
 from controller.core.model.tags import VALUE_LIMIT
 from controller.core.rollout.failures import grace_period
 
@@ -64,6 +65,15 @@ def may_hide_result(context: PlanningContext, member: Member) -> bool:
         return False
     ends = max(failed_at, record.acted_at + SETTLE_TIME) + grace_period(context.fleet)
     return context.now < ends or awaits_cancel(context, member, record)
+
+
+def may_hide_cure(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM whose drain has ended may be unhealthy only until ``Cancel`` has acted. That doubt ends with its grace period."""
+    record = context.disruption_records.get(member.name)
+    if not (record and record.reason is Reason.DRAIN_ENDED and to_cancel(context, member)):
+        return False
+    is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
+    return is_unhealthy and context.now < context.since(member) + grace_period(context.fleet)
 
 
 def entries_after(context: PlanningContext, records: Iterable[DisruptionRecord]) -> Iterator[str]:

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from controller.core.model.hooks import HookAnswer
     from controller.core.model.observed import Member
 
-_PROBE_DELAY = timedelta(minutes=2)
-"""If a hook makes the probe fail, Azure shows that within this time."""
+PROBE_DELAY = timedelta(minutes=2)
+"""If a hook makes the probe fail or pass, Azure shows that within this time."""
 
 
 @once_per_context
@@ -112,7 +112,7 @@ def passes_despite_hooks(context: PlanningContext, member: Member) -> bool | Non
         return None
     is_settled = (
         not record.is_provisional
-        and (record.drained_at or context.now) + _PROBE_DELAY <= context.now
+        and (record.drained_at or context.now) + PROBE_DELAY <= context.now
     )
     return is_settled and all(_has_acted(context, answer) for answer in answers)
 
@@ -128,5 +128,5 @@ def _drain_answers(context: PlanningContext, member: Member) -> list[HookAnswer]
 def _has_acted(context: PlanningContext, answer: HookAnswer) -> bool:
     """Whether a hook waits for the job, or was done so long ago that the probe would show it."""
     if answer.done_since:
-        return answer.done_since + _PROBE_DELAY <= context.now
+        return answer.done_since + PROBE_DELAY <= context.now
     return answer.result is HookResult.PENDING

@@ -294,6 +294,35 @@ def test_vm_that_a_person_cures_while_drained(go_on: str, *, is_cured: bool) -> 
     assert (web.names("delete"), len(web.serving)) == ([] if is_cured else [vm(1)], 3)
 
 
+def outdated_after_a_drain(*, is_cured: bool) -> ClosingFleet:
+    """Return a fleet whose only VM was unhealthy when a person drained it. It is outdated, and the drain is just cancelled."""
+    web = ClosingFleet(replicas=1, update=quick())
+    now = web.region.clock.elapsed
+    web.region.add(HealthFault(vm(1), since=now, until=now + 900 if is_cured else inf))
+    web.run(2)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.edit(NEW)
+    web.run(30)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    return web
+
+
+@pytest.mark.parametrize("is_cured", [True, False])
+def test_rollout_lets_a_drained_vm_return(*, is_cured: bool) -> None:
+    """After a person's drain, a rollout waits for neither the successor nor the hooks of a VM only if `Cancel` does not bring it back."""
+    web = outdated_after_a_drain(is_cured=is_cured)
+    web.until(lambda: web.sent("delete"))
+    created, deleted = web.sent("create", "delete")
+    assert (deleted.minute - created.minute > web.spec["drain"]["timeoutMinutes"]) is is_cured
+
+
+def test_single_passes_end_the_wait_for_cancel() -> None:
+    """Single passes replace an outdated VM that stays dead after `Cancel`, although each of them sees that as just done."""
+    web = outdated_after_a_drain(is_cured=False)
+    web.from_cron(60)
+    assert web.images == {NEW: 1}
+
+
 def drained_while_unhealthy(*broken: str, **spec: Any) -> ClosingFleet:
     """Return a fleet with dead VMs, the first of which a person has drained for some time."""
     web = ClosingFleet(repair={"graceMinutes": 5, "actions": ["Replace"]}, **spec)
