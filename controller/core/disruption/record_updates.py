@@ -185,7 +185,7 @@ def _wait(outcomes: Outcomes, one: Candidate, obstacle: Blocked) -> None:
         outcomes.add(one, record, Stage.PENDING, obstacle)
     elif record and _is_remembered(one, record, obstacle):
         waiting = replace(record, waits=True)
-        if record.waits and one.effect < Effect.FORBIDS and _is_next(context, one, record):
+        if record.waits and one.effect is Effect.NONE and _is_next(context, one, record):
             outcomes.add(one, waiting, Stage.PENDING, obstacle)
         else:
             outcomes.restore(one, waiting, Stage.PENDING, obstacle)

@@ -11,10 +11,13 @@ import pytest
 from controller.core.cost.record import format_record, in_pool
 from controller.core.model import tag_values, tags
 from controller.core.model.prices import PricedVm
+from controller.engine.actions.table import ActionName
+from controller.spec.values import Action
 from providers.base import Priority
 from providers.simulated.world.scenario import CapacityLimit, HealthFault, ZoneOutage
 from tests.features.cost.priced import LARGE, OTHER, PRICES, SMALL, PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_templates import resize
+from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.spot_notices.test_noticed_vms import PREEMPT, SpotFleet
 from tests.harness.running_fleet import NEW, OLD, pools, quick, template, vm
 
@@ -224,3 +227,17 @@ def test_surplus_slot_gets_no_larger_successor() -> None:
     web.edit(replicas=2, sizes=[LARGE])
     web.run(30)
     assert web.sizes == {LARGE: 2, SMALL: 1}
+
+
+def test_unaffordable_request_keeps_no_cancelled_drain() -> None:
+    """A voter whose requested replacement waits for a higher limit serves again when a person cancels its drain."""
+    web = PricedFleet(3, replicas=3, quorum={}, drain={"timeoutMinutes": 1})
+    web.floor = lambda _: 2
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(5)
+    web.edit(replicas=5)
+    web.ask(vm(1))
+    web.run(5)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(5)
+    assert (web.kinds(vm(1)), web.stalled) == (["drain", "restore"], "CostLimit")
