@@ -66,7 +66,7 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
     is_never = context.fleet.update.replace is ReplacePolicy.NEVER
     for member in old:
         action = in_place.action_for(context, pool, progress, member)
-        if action is Action.UPDATE and not is_never and _is_being_replaced(context, member):
+        if action is Action.UPDATE and not is_never and in_place.is_being_replaced(context, member):
             action = Action.REPLACE
         is_scheduled = not is_rollback and not is_long_unhealthy(context, member)
         is_for_all = progress.oldest or (context.fleet.update.image and progress.image)
@@ -98,12 +98,6 @@ def _without_template(context: PlanningContext, member: Member) -> Blocked:
     # With the reason TemplateUnknown, a forbidden replacement would keep its record, and come before a repair.
     unknown = sources.unknown_template(context).detail
     return replace(_NEVER, detail=f"update.replace is Never, and {unknown}")
-
-
-def _is_being_replaced(context: PlanningContext, member: Member) -> bool:
-    """Whether a rollout has marked a VM for replacement. A process that lacks the earlier template would mark it again and again."""
-    record = context.disruption_records.get(member.name)
-    return bool(record and record.reason is Reason.DRIFTED and record.action is Action.REPLACE)
 
 
 def _obstacle(

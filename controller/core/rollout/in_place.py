@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.lifecycle.extensions import extensions_in
 from controller.core.model.availability import Phase, classify
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import TEMPLATE, VALUE_LIMIT, created_from
 from controller.core.rollout import members, versions
@@ -52,6 +53,12 @@ def action_for(context: PlanningContext, pool: Pool, progress: Progress, member:
     if is_possible and classify(member.instance, context.now) is not Phase.FAILED:
         return Action.UPDATE
     return Action.REPLACE
+
+
+def is_being_replaced(context: PlanningContext, member: Member) -> bool:
+    """Whether a rollout has marked a VM for replacement. A process that lacks the earlier template would mark it again and again."""
+    record = context.disruption_records.get(member.name)
+    return bool(record and record.reason is Reason.DRIFTED and record.action is Action.REPLACE)
 
 
 def lacks_template(

@@ -149,7 +149,7 @@ def _comes_last(context: PlanningContext, pool: Pool, progress: Progress, member
         or context.health[member.name] is Answer.YES
     ):
         return False
-    has_begun = members.is_half_changed(member)
+    has_begun = members.is_half_changed(member) or in_place.is_being_replaced(context, member)
     is_awaited = member.instance.tags.get(REPLACES) in context.disruption_records or (
         members.may_have_broken_template(member, context.now)
         and _has_replacements(context, pool, progress)

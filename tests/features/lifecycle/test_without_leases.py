@@ -267,6 +267,18 @@ def test_repair_leaves_rollback_in_place_alone() -> None:
     assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
 
 
+def test_repair_leaves_replacement_alone() -> None:
+    """The process that would change an unhealthy VM in place, and last, does not put its repair in place of the other's replacement."""
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
+    web = RunningFleet(replicas=3, update=quick(0), template=with_user_data("a"), repair=repair)
+    web.region.make_unhealthy(vm(1))
+    web.missing = 1
+    processes = two(web, 0, are_daemons=True)
+    web.edit(template=with_user_data("b"))
+    run(web, processes, 0, minutes=40)
+    assert vm(1) not in web.vms
+
+
 @SEEDS
 def test_change_in_place_ends(seed: int, *, are_daemons: bool) -> None:
     """An edit that one process can make in place, and the other only by new VMs, reaches all VMs within the budget."""
