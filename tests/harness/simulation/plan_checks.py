@@ -20,7 +20,7 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Delete, DeleteSet, Tag
-from controller.core.model.tags import REPLACES
+from controller.core.model.tags import OWNER, POOL, REPLACES
 from controller.core.placement.vacated import read_vacated
 from controller.core.rollout.progress import read_progress
 from controller.core.scaling.victim_reasons import UNANSWERED
@@ -155,6 +155,14 @@ def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> b
     return bool(lost) and not lost & serving and 0 < len(serving) <= plan.desired
 
 
+def _adopted_by(plan: Plan) -> dict[str, str]:
+    """Return the pool of each VM that a plan adopts."""
+    tagged = (step for step in plan.steps if isinstance(step, Tag) and step.tags.get(OWNER))
+    return {
+        step.instance: step.tags.get(POOL) or "" for step in tagged if step.reason is Reason.ADOPT
+    }
+
+
 def _pools(
     observed: Observed, plan: Plan, traits: Traits, fleet: Fleet | None
 ) -> Iterator[tuple[Observed, Plan]]:
@@ -163,8 +171,11 @@ def _pools(
         yield observed, plan
         return
     wanted = {} if fleet is None else {pool.name: pool.replicas for pool in fleet.pools}
+    joining = _adopted_by(plan)
     for name in sorted({one.pool or "" for one in observed.owned} | {c.pool for c in plan.creates}):
-        members = tuple(one for one in observed.members if (one.pool or "") == name)
+        members = tuple(
+            one for one in observed.members if joining.get(one.name, one.pool or "") == name
+        )
         own = {one.name for one in members}
         steps = tuple(
             step
@@ -226,7 +237,8 @@ def running_stay_during_scale_out(observed: Observed, plan: Plan) -> Iterator[st
     serials = observed.serials
     if serials is None or not _scale_in_victims(plan):
         return
-    running = {one.name for one in observed.owned if _phase(observed, one) is Phase.RUNNING}
+    members = (*observed.owned, *(vm for vm in observed.members if vm.name in _adopted_by(plan)))
+    running = {one.name for one in members if _phase(observed, one) is Phase.RUNNING}
     creating = [
         one.name
         for one in observed.owned
