@@ -62,7 +62,7 @@ def violations(
         excess = inferred_deletions_are_limited(observed, plan, traits.max_delete)
         found += [("I9", words) for words in excess]
     if traits.quorum:
-        found += [("I10", words) for words in quorum_is_kept(observed, plan, traits)]
+        found += [("I10", words) for words in quorum_is_kept(observed, plan, traits, fleet)]
     found += [(invariant, words) for invariant, check in CHECKS for words in check(observed, plan)]
     listed = _all_open_serials_listed(observed)
     for seen, part in () if _has_own_order(traits) else _pools(observed, plan, traits, fleet):
@@ -189,12 +189,21 @@ def _pools(
         )
 
 
-def quorum_is_kept(observed: Observed, plan: Plan, traits: Traits) -> Iterator[str]:
+def quorum_is_kept(
+    observed: Observed, plan: Plan, traits: Traits, fleet: Fleet | None
+) -> Iterator[str]:
     """I10: a scale-in leaves a majority of healthy voters, and does not start while a voter joins or leaves."""
     lost, gone = _scale_in_victims(plan), set(plan.victims)
     if not lost:
         return
     phases = {one.name: _phase(observed, one) for one in observed.owned}
+    # In a zone that is given up, a VM without a power state counts as off: docs/concepts/stateful.md.
+    phases |= {
+        vm.name: Phase.STOPPED
+        for vm in observed.owned
+        if fleet and vm.instance.zone in fleet.lost_zones
+        if phases[vm.name] is Phase.RUNNING and vm.instance.power_state is PowerState.UNKNOWN
+    }
     if plan.held:
         # An approval leads to a new plan, so this scale-in is never sent together with the replacement of a voter.
         gone = {one for one in gone if one in lost or phases[one] is not Phase.RUNNING}
