@@ -70,7 +70,7 @@ class KeptPromises:
         if after.lacking(survival) > self.lacking(survival):
             return False
         # Until the promise is kept, one surplus VM stays: without it nothing would be moved any more.
-        goes_on = after.left[survival.pool] > survival.count
+        goes_on = after.left[survival.pool] + self._uncreated(survival) > survival.count
         for then, now in ((after.present, self.present), (after.working, self.working)):
             least = promises.survivors(now, survival) if goes_on else survival.needed
             if promises.survivors(then, survival) < min(least, survival.needed):
@@ -79,9 +79,11 @@ class KeptPromises:
 
     def lacking(self, survival: Survival) -> int:
         """Count the moves that a promise needs. VMs that a pool is still to get can be created where they help."""
+        return max(0, self.promises.lacking(self.present, survival) - self._uncreated(survival))
+
+    def _uncreated(self, survival: Survival) -> int:
         pools = self.promises.pools(survival)
-        uncreated = sum(max(0, pool.count - self.left[pool.name]) for pool in pools)
-        return max(0, self.promises.lacking(self.present, survival) - uncreated)
+        return sum(max(0, pool.count - self.left[pool.name]) for pool in pools)
 
     def room(self, survival: Survival, pool: Pool, domain: str) -> int:
         """Count the moves that new VMs of a pool in a domain would make."""
