@@ -492,10 +492,14 @@ class DisruptionChecker(InvariantChecker):
         return found
 
     def _is_in_lost_zone(self, vm: InstanceRecord, at: Moment) -> bool:
-        """Whether its zone is down, or it has broken by itself in the only zone where two VMs and half of all have."""
-        if vm.name in at.healthy:
+        """Whether its zone is down, or it has broken by itself in the only zone where two VMs and half of all have.
+
+        A VM that is shown without a power state looks like one of a zone that is down.
+        """
+        unseen = {name for name in at.vms if self.world.actors.rare.hides_power(name, at.at)}
+        if vm.name in at.healthy - unseen:
             return False
-        broken = (at.vms.keys() - at.healthy) & self._broke
+        broken = ((at.vms.keys() - at.healthy) & self._broke) | unseen
         every = Counter(other.zone for other in at.vms.values())
         down = Counter(at.vms[name].zone for name in broken)
         failing = [zone for zone, count in down.items() if count >= max(2, every[zone] / 2)]
