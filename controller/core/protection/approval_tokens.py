@@ -27,7 +27,7 @@ from controller.core.protection.limits import approval_token
 from controller.spec.values import Direction
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -98,11 +98,12 @@ def read_approvals(fleet: Fleet, observed: Observed) -> UsedApprovals:
     return replace(used, adopted=adopted_number(fleet, observed.members))
 
 
-def adopted_number(fleet: Fleet, members: Iterable[Member]) -> int:
+def adopted_number(fleet: Fleet, members: Sequence[Member]) -> int:
     """Return a number for the VMs that adoptions have added. The spec cannot tell: a name may have no VM yet, or be removed."""
     named = {name.lower() for name in fleet.adopt}
-    added = (vm for vm in members if vm.name.lower() in named or SURPLUS in vm.instance.tags)
-    return number_of(" ".join(sorted(vm.name.lower() for vm in added)))
+    marked = {vm.name.lower() for vm in members if vm.adopted or SURPLUS in vm.instance.tags}
+    existing = {vm.name.lower() for vm in members}
+    return number_of(" ".join(sorted(marked | (named & existing))))
 
 
 def approved_tag(observed: Observed) -> dict[str, str]:

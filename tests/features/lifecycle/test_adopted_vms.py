@@ -614,8 +614,8 @@ def test_adoption_awaits_end_of_last_approval() -> None:
     assert tags.ADOPTED in web.vms["bert"].tags
 
 
-@pytest.mark.parametrize("is_undone", [False, True])
-def test_unused_approval_covers_no_later_adoption(*, is_undone: bool) -> None:
+@pytest.mark.parametrize(("replicas", "is_undone"), [(3, False), (3, True), (5, True)])
+def test_unused_approval_covers_no_later_adoption(replicas: int, *, is_undone: bool) -> None:
     """An approval that has deleted nothing yet is not valid for VMs that are adopted after it was given."""
     web = RunningFleet()
     create_by_hand(web, "anna", "1", {})
@@ -623,10 +623,10 @@ def test_unused_approval_covers_no_later_adoption(*, is_undone: bool) -> None:
     web.edit(adopt=["anna"])
     web.run(5)
     web.approve()
-    web.edit(adopt=["anna", "bert"])
+    web.edit(adopt=["anna", "bert"], replicas=replicas)
     web.run(5)
     if is_undone:
-        web.edit(adopt=["anna"])
+        web.edit(adopt=["anna"], replicas=3)
     web.run(25)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
 
