@@ -243,8 +243,9 @@ def _with_rules(context: PlanningContext, cause: Cause, one: Candidate) -> Candi
 
 
 def _reopening(context: PlanningContext, one: Candidate) -> Blocked | None:
-    """Return that work which can wait would take a VM for broken although it may work again."""
-    may_work = one.is_scheduled and drain_hooks.may_hide_cure(context, one.member)
+    """Return that a rollback, or work which can wait, would take a VM for broken although it may work again."""
+    can_wait = one.is_scheduled or one.reason is Reason.DRIFTED
+    may_work = can_wait and drain_hooks.may_hide_cure(context, one.member)
     return Blocked(Prevented.DRAINING, "its drain is undone first") if may_work else None
 
 

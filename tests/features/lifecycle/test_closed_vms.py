@@ -316,6 +316,27 @@ def test_rollout_lets_a_drained_vm_return(*, is_cured: bool) -> None:
     assert (deleted.minute - created.minute > web.spec["drain"]["timeoutMinutes"]) is is_cured
 
 
+@pytest.mark.parametrize("is_cured", [True, False])
+def test_rollback_lets_a_drained_vm_return(*, is_cured: bool) -> None:
+    """A rollback replaces a drained VM that a person has cured like one that works, and a dead one without waiting for its hooks."""
+    web = ClosingFleet(update=quick())
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.command("pause")
+    web.run(2)
+    now = web.region.clock.elapsed
+    web.region.add(HealthFault(vm(4), since=now, until=now + 900 if is_cured else inf))
+    web.ask(vm(4), action=Action.DRAIN)
+    web.run(30)
+    web.command("undo")
+    web.run(2)
+    web.forget()
+    command(web, ActionName.DRAIN, instance=vm(4), cancel=True)
+    web.until(lambda: web.sent("delete"), 20)
+    created, deleted = web.sent("create", "delete")
+    assert (deleted.minute - created.minute > web.spec["drain"]["timeoutMinutes"]) is is_cured
+
+
 def test_single_passes_end_the_wait_for_cancel() -> None:
     """Single passes replace an outdated VM that stays dead after `Cancel`, although each of them sees that as just done."""
     web = outdated_after_a_drain(is_cured=False)
