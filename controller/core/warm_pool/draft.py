@@ -84,7 +84,7 @@ class WarmPoolDraft:
     def deallocate(
         self, member: Member, why: str, *, was_drained: bool, is_kept: bool = False
     ) -> None:
-        """List a VM and request its deallocation, if the gate admits it or has admitted its deletion."""
+        """List a VM and, unless it is off, request its deallocation, if the gate admits it or has admitted its deletion."""
         proposal = Proposal(member, Kind.CLEAN_UP, Reason.WARM_POOL, why, Action.DEALLOCATE)
         if member.name in self.draft.admitted:
             steps.instead_of_deletion(self.draft, member.name, Action.DEALLOCATE)
@@ -92,11 +92,13 @@ class WarmPoolDraft:
             proposal, optional=True
         ):
             return
-        self.entries[number_of(member)] = WarmEntry(
-            WarmStage.DEALLOCATING, was_drained, is_kept=is_kept
-        )
+        # One that is off already has had no drain. If somebody starts it, it must not look like one whose request was lost.
+        is_off = warm_pool.is_deallocated(member)
+        stage = WarmStage.WARM if is_off else WarmStage.DEALLOCATING
+        self.entries[number_of(member)] = WarmEntry(stage, was_drained, is_kept=is_kept)
         self.members[number_of(member)] = member
-        steps.add_operation(self.draft, proposal, "deallocate", PowerOperation.DEALLOCATE)
+        if not is_off:
+            steps.add_operation(self.draft, proposal, "deallocate", PowerOperation.DEALLOCATE)
 
     def release(self, member: Member) -> None:
         """Make a VM an ordinary member. If its pool has enough, the next scale-in deletes or deallocates one."""

@@ -19,7 +19,16 @@ from providers.simulated.world.scenario import (
     CreationFault,
     CreationOutcome,
 )
-from tests.features.workers.test_kept_disks import ALL, KEEP, NIGHT_ENDS, at_night, morning, rules
+from tests.features.workers.test_kept_disks import (
+    ALL,
+    KEEP,
+    NIGHT_BEGINS,
+    NIGHT_ENDS,
+    at_night,
+    before_night,
+    morning,
+    rules,
+)
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale, fleet_of
 from tests.harness.worker_fleet import WorkerFleet
@@ -368,3 +377,18 @@ def test_broken_successor_gives_way_to_substitute() -> None:
     web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
     web.until(lambda: web.sent("restart"), 20)
     assert web.kinds(vm(4))[-1] == "deallocate"
+
+
+def test_evicted_vm_is_drained_after_a_start() -> None:
+    """An evicted VM that the night has just kept is drained before its deallocation if a person starts it."""
+    web = before_night(drain={"timeoutMinutes": 2}, **SPOT)
+    web.missing = 1
+    web.skip(NIGHT_BEGINS - web.minute)
+    web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    web.skip(3)
+    web.until(lambda: "1dk" in web.tags.get(tags.WARM, ""))
+    web.skip(3)
+    web.forget()
+    web.by_hand(vm(1), PowerOperation.START)
+    web.until(lambda: vm(1) in web.names("deallocate"))
+    assert web.kinds(vm(1))[-2:] == ["drain", "deallocate"]
