@@ -89,7 +89,10 @@ class Ending:
         update = world.options.traits.update or {}
         each_vm = 30 + 900 * world.options.traits.health
         # Repair replaces no VM in its first hour, and stops only after three replacements have failed.
-        repairs_in_vain = world.options.traits.repair and Event.LATE_IMAGE in world.events.happened
+        is_bad_image_kept = Event.LATE_IMAGE in world.events.happened or bool(
+            world.events.bad and world.options.traits.on_delete
+        )
+        repairs_in_vain = world.options.traits.repair and is_bad_image_kept
         # With ``perHour``, a VM may need one turn for maintenance or an operation, and one for the rollout.
         most_vms = max(world.checker.most_billed.values(), default=0)
         paced = max(4, 2 * most_vms / update["perHour"]) if "perHour" in update else 0
