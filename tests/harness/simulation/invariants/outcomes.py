@@ -381,7 +381,15 @@ def _fills_caps(it: Situation, warm: int) -> bool:
     """Whether each open zone has as many VMs as it may have once this number of warm VMs is started."""
     where, present = it.fleet.placement, Counter(vm.zone for vm in it.now.vms.values())
     cap, zones = where.cap(len(it.now.members) + warm), set(where.zones) - where.excluded
-    return bool(cap and zones and all(present[zone] >= cap for zone in zones))
+    if not (cap and zones):
+        return False
+    with_room = {zone for zone in zones if present[zone] < cap}
+    if where.when_unsatisfiable is WhenUnsatisfiable.BLOCK:
+        # A zone at its cap can be the emptiest for its weight, and so limit the others.
+        least = min(present[zone] / where.weights.get(zone, 1) for zone in zones)
+        loads = {zone: (present[zone] + 1) / where.weights.get(zone, 1) for zone in with_room}
+        with_room = {zone for zone, load in loads.items() if load - least <= where.max_skew}
+    return not with_room
 
 
 def _is_full(it: Situation) -> bool:
