@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import reads
-from controller.core.lifecycle.extensions import template_extensions
+from controller.core.lifecycle.extensions import extensions_in
 from controller.core.model.steps import DeleteSet
 from controller.core.rollout import versions
 from controller.core.rollout.progress import read_progress
@@ -45,7 +45,8 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     has_rollouts = _has_rollouts(fleet, observed)
     store = context.services.templates if has_rollouts else None
-    if not (has_rollouts or any(map(template_extensions, fleet.pools))):
+    templates = (one.template for one in (*fleet.pools, *(memory.versions or ())))
+    if not (has_rollouts or any(map(extensions_in, templates))):
         if memory.versions is None:
             return observation
         return replace(observation, memory=replace(memory, versions=None))

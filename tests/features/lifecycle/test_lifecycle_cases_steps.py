@@ -289,6 +289,18 @@ def test_vm_without_probe_does_not_count() -> None:
     assert web.names("delete") == [vm(3)]
 
 
+def test_new_vm_outlasts_edit_without_extensions() -> None:
+    """Without `update`, a new VM gets the extension of its template also if the spec lacks all extensions for a while."""
+    web = RunningFleet(replicas=1)
+    web.edit(replicas=2)
+    web.until(lambda: web.sent("create"))
+    web.edit(template=template(health=None))
+    web.run(10)
+    web.edit(template=template())
+    web.converge()
+    assert web.kinds(vm(2)) == ["create", "install"]
+
+
 @pytest.mark.slow
 def test_forecast_of_rebalancing_counts_once() -> None:
     """The forecast for an excluded zone replaces each of its VMs once."""
