@@ -27,6 +27,7 @@ from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import ForeignEdit
 from tests.harness.simulation.approval_tokens import tokens_for
 from tests.harness.simulation.ground_truth import SET_UP_SECONDS
+from tests.harness.simulation.invariants.outcomes import waits_for_wave
 from tests.harness.simulation.moments import pool_of, recorded_count, version_of
 from tests.harness.simulation.options import Event
 
@@ -122,7 +123,7 @@ class People:
         world.end_faults(ends_illnesses=True)
         self._restore_owners()
         for ref in world.refs:
-            obstacle = obstacles[ref.name]
+            obstacle = self._first_cause(ref, obstacles[ref.name])
             world.events.undo_commands(ref)
             world.events.remove_protections(ref)
             self._repair_vms(ref)
@@ -155,6 +156,13 @@ class People:
                 # No template helps an override above the caps. These stay: they have room for the count of the spec.
                 world.events.cancel_overrides(ref)
         self.approve_specs()
+
+    def _first_cause(self, ref: ScaleSetRef, obstacle: str) -> str:
+        """No edit helps a fleet that lacks its earlier template while the first wave has no VM to try the new one."""
+        world = self._world
+        if obstacle != "TemplateUnknown" or not waits_for_wave(world.controllers.last_reports(ref)):
+            return obstacle
+        return "Wave" if world.ending.situation(world.refs[0]).asleep else obstacle
 
     def _keeps_only_slot(self, ref: ScaleSetRef) -> bool:
         """Whether one slot has a VM, which may serve and so waits for another one."""
