@@ -83,9 +83,13 @@ class Allowance:
             is_next = old.pool == pool.name and terms.successor(pool, old) == new
             if is_next and terms.is_rolled_back(pool):
                 return None
-        excess = terms.excess(self.with_vm(new).allowed)
+        after = self.with_vm(new).allowed
+        if not (excess := terms.excess(after)):
+            return None
         words = f"one more {priority} VM of {size}: {excess}"
-        return Blocked(Prevented.COST_LIMIT, words) if excess else None
+        if until := terms.end_of_excess(after):
+            words += "; it fits when the VMs in quarantine are deleted"
+        return Blocked(Prevented.COST_LIMIT, words, until=until)
 
     def why_size(self, pool: Pool, size: str, preferred: str, priority: Priority) -> str:
         """Return the end of a sentence on why a VM does not get the preferred size; empty if the cost is not the reason."""
