@@ -162,7 +162,8 @@ def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     present = {extension.name.lower(): extension for extension in shown}
     for number, (name, _) in enumerate(wanted):
         found = present.get(name.lower())
-        is_removed = found is None and member.set_up
+        # One that has failed and is no longer in the spec is never tried again, so the VM does not wait for it.
+        is_removed = member.set_up if found is None else found.is_foreign
         state = ExtensionState.COMPLETE if is_removed else _state_of(member.instance, found)
         if state is not ExtensionState.COMPLETE:
             return ExtensionProgress(state, name, number)

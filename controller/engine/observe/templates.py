@@ -45,7 +45,8 @@ async def read_templates(context: PassContext, observation: FleetObservation) ->
     fleet, observed, memory = observation.fleet, observation.observed, observation.memory
     has_rollouts = _has_rollouts(fleet, observed)
     store = context.services.templates if has_rollouts else None
-    templates = (one.template for one in (*fleet.pools, *(memory.versions or ())))
+    templates = [pool.template for pool in fleet.pools]
+    templates += (version.template for version in memory.versions or ())
     if not (has_rollouts or any(map(extensions_in, templates))):
         if memory.versions is None:
             return observation

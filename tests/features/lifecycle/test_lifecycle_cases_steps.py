@@ -14,7 +14,7 @@ from controller.engine.converge import converge
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.services import Services
 from providers.base import PowerOperation
-from providers.simulated.world.scenario import BadTemplate, HealthFault
+from providers.simulated.world.scenario import BadTemplate, ExtensionFault, HealthFault
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
@@ -299,6 +299,24 @@ def test_new_vm_outlasts_edit_without_extensions() -> None:
     web.edit(template=template())
     web.converge()
     assert web.kinds(vm(2)) == ["create", "install"]
+
+
+@pytest.mark.parametrize("probe", [{"health": None}, {}], ids=["last", "beside-probe"])
+def test_failed_extension_leaves_the_spec(probe: dict[str, None]) -> None:
+    """A new VM does not wait for a failed extension of its template that a person has removed from the spec."""
+    agent = {
+        "name": "agent",
+        "publisher": "Microsoft.Azure.Extensions",
+        "type": "CustomScript",
+        "typeHandlerVersion": "2.1",
+    }
+    web = RunningFleet(replicas=1, template=template(**probe))
+    web.scenario(extensions=(ExtensionFault("agent", times=1000),))
+    web.edit(template=template(**probe, extensions=[agent]), replicas=2)
+    web.run(15)
+    web.edit(template=template(**probe))
+    web.run(60)
+    assert (web.stalled, web.plan.not_available) == (None, {})
 
 
 @pytest.mark.slow
