@@ -83,13 +83,9 @@ class Allowance:
             is_next = old.pool == pool.name and terms.successor(pool, old) == new
             if is_next and terms.is_rolled_back(pool):
                 return None
-        after = self.with_vm(new).allowed
-        if not (excess := terms.excess(after)):
-            return None
+        excess = terms.excess(self.with_vm(new).allowed)
         words = f"one more {priority} VM of {size}: {excess}"
-        if until := terms.end_of_excess(after):
-            words += "; it fits when the VMs in quarantine are deleted"
-        return Blocked(Prevented.COST_LIMIT, words, until=until)
+        return Blocked(Prevented.COST_LIMIT, words) if excess else None
 
     def why_size(self, pool: Pool, size: str, preferred: str, priority: Priority) -> str:
         """Return the end of a sentence on why a VM does not get the preferred size; empty if the cost is not the reason."""

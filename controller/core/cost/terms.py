@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from controller.core.cost import estimate
 from controller.core.cost.record import PoolVm, in_pool
 from controller.core.cost.usage import no_price
-from controller.core.disruption.disruption_records import key_of
-from controller.core.disruption.quarantine_record import read_entries
 from controller.core.placement.offerings import PoolOfferings
 from controller.core.rollout.progress import State, key_of_pool, read_progress
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.cost_limits import CostFacts
     from controller.core.model.prices import PricedVm
@@ -69,16 +65,6 @@ class Terms:
                 words += f" with {_number(limit.others)} of other fleets" if limit.others else ""
                 return f"the cost would be {words}, and {limit.name} is {_number(limit.amount)}"
         return ""
-
-    def end_of_excess(self, after: Counter[PoolVm]) -> datetime | None:
-        """Return when the last quarantine ends, if these VMs fit then; None if they do not, or a VM in quarantine is protected."""
-        context = self.context
-        if not self.apart or replace(self, apart=Counter()).excess(after):
-            return None
-        quarantined, entries = context.observed.quarantined, read_entries(context.observed)
-        end = max(entries[key_of(vm)].until for vm in quarantined)
-        are_deletable = all(context.blockers.may_delete(vm.name) for vm in quarantined)
-        return end if are_deletable and end > context.now else None
 
     def surely_exceeds(self, after: Counter[PoolVm]) -> bool:
         """Whether the known prices and the known fleets are enough to exceed a limit."""

@@ -183,23 +183,6 @@ def test_quarantine_and_lost_vm() -> None:
     assert usage_of(PRICES, web.fleet, web.preview().observed).amount == 4
 
 
-@pytest.mark.parametrize("is_held", [False, True])
-def test_quarantine_delays_a_scale_out(*, is_held: bool) -> None:
-    """A VM that fits when a quarantine ends waits for no person, unless the VM in quarantine is held."""
-    web = PricedFleet(4)
-    web.missing = 1
-    request_quarantine(web, running.vm(1), hours=2)
-    web.until(lambda: web.last.observed.quarantined and web.last.converged, 20)
-    if is_held:
-        web.hold(running.vm(1))
-    web.edit(replicas=4)
-    web.run(10)
-    assert ("CostLimit" in web.waits, web.stalled) == (True, "CostLimit" if is_held else None)
-    web.skip(120)
-    web.run(10)
-    assert len(web.serving) == (3 if is_held else 4)
-
-
 def test_paid_size_that_a_spec_has_dropped() -> None:
     """VMs that still run with a paid size count, also if their spec no longer has that size."""
     fleets = Fleets(CostPolicy(paid=(PaidSize(OTHER, "westeurope", 2),)))

@@ -649,7 +649,9 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    if stall.plan.desired == len(done.now.members) and not is_still_refused:
+    # Nobody should have to wait for the end of a quarantine: docs/concepts/cost.md.
+    awaits_quarantine = said.reason == Prevented.COST_LIMIT and stall.observed.quarantined
+    if stall.plan.desired == len(done.now.members) and not (is_still_refused or awaits_quarantine):
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
