@@ -32,6 +32,8 @@ if TYPE_CHECKING:
     from controller.core.warm_pool.draft import WarmPoolDraft
     from controller.spec.values import Pool
 
+_OF_ONE_VM = frozenset({Prevented.HELD, Prevented.PROTECTED})
+
 
 def keep_victims(warm_draft: WarmPoolDraft, deleted: Collection[Member]) -> None:
     """Deallocate VMs that a scale-in would delete now, as far as their warm pools lack some. ``deleted`` are warm VMs."""
@@ -210,7 +212,10 @@ def _obstacle(context: PlanningContext, members: Collection[Member]) -> Blocked 
         return None
     # A new VM is drained by a scale-in, which must be possible and must not prefer another VM.
     blockers = [context.blockers.by_name.get(one.name) for one in members]
-    if blockers and all(blockers) and (first := blockers[0]):
+    # The hold or instance protection of a member says nothing about a new VM.
+    shared = [one for one in blockers if one and one.reason not in _OF_ONE_VM]
+    if shared and all(blockers):
+        first = shared[0]
         return Blocked(
             first.reason, f"no VM can be drained for it: {first.detail}", until=first.until
         )

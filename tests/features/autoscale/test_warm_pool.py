@@ -536,3 +536,12 @@ def test_warm_vms_attract_no_renamed_ones() -> None:
     web.edit(pools=[named_pool("after", 1), named_pool("idle", 1, warm=2)])
     web.run(60)
     assert not web.names("delete")
+
+
+def test_held_members_leave_refill_alone() -> None:
+    """A lost warm VM is replaced although all members are held, because the new one can be drained."""
+    web = warm_fleet(drain={"timeoutMinutes": 1})
+    web.hold(*web.serving)
+    web.lose(vm(4))
+    web.run(40)
+    assert (web.serving, web.deallocated) == ({vm(1), vm(2), vm(3)}, {vm(5), vm(6)})
