@@ -96,7 +96,14 @@ def _paired(context: PlanningContext) -> Iterator[str]:
         )
         original = replaced if is_successor else member.instance.tags.get(SUBSTITUTE_FOR, "")
         if original in context.serving:
-            yield member.name if context.serving[original] is Answer.YES else original
+            yield member.name if _holds_place(context, original) else original
+
+
+def _holds_place(context: PlanningContext, name: str) -> bool:
+    """Whether a VM serves, or is only drained for its replacement. A higher count would undo that drain, and then fall again."""
+    record = context.disruption_records.get(name)
+    is_replaced = record is not None and record.asks_for_successor and not record.stays_drained
+    return (context.health if is_replaced else context.serving)[name] is Answer.YES
 
 
 def _in_failed_zone(context: PlanningContext) -> Iterator[str]:
