@@ -196,12 +196,14 @@ class Extension:
     """A VM extension. ``state`` is None if the extension exists but its state is not reported.
 
     The controller sets ``is_foreign`` on an extension that the spec does not have, if it or its VM has failed.
+    It is also ``is_dropped``, unless the fleet has rollouts and so may still create VMs from an earlier template.
     """
 
     name: str
     state: ProvisioningState | None = None
     failure: Failure | None = None
     is_foreign: bool = False
+    is_dropped: bool = False
 
 
 @dataclass(frozen=True, slots=True)

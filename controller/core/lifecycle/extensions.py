@@ -134,13 +134,13 @@ def _as_owned(fleet: Fleet, member: Member) -> Member:
     pools = [pool for pool in fleet.pools if pool.name == member.pool] or fleet.pools
     own = {name.lower() for pool in pools for name, _ in extensions_in(pool.template)}
     has_failed = member.instance.provisioning_state in _FAILED
-    shown = tuple(
-        replace(
-            found,
-            is_foreign=found.name.lower() not in own and (has_failed or found.state in _FAILED),
-        )
-        for found in member.instance.extensions or ()
-    )
+
+    def marked(found: Extension) -> Extension:
+        is_foreign = found.name.lower() not in own and (has_failed or found.state in _FAILED)
+        is_dropped = is_foreign and not fleet.update.rolling
+        return replace(found, is_foreign=is_foreign, is_dropped=is_dropped)
+
+    shown = tuple(map(marked, member.instance.extensions or ()))
     asks_for_health = any(has_health_extension(pool.template) for pool in pools)
     health = member.instance.health if asks_for_health else Health.UNKNOWN
     if shown == member.instance.extensions and health is member.instance.health:
@@ -162,8 +162,8 @@ def extension_progress(pool: Pool, member: Member) -> ExtensionProgress:
     present = {extension.name.lower(): extension for extension in shown}
     for number, (name, _) in enumerate(wanted):
         found = present.get(name.lower())
-        # One that has failed and is no longer in the spec is never tried again, so the VM does not wait for it.
-        is_removed = member.set_up if found is None else found.is_foreign
+        # A dropped one is never tried again, so the VM does not wait for it.
+        is_removed = member.set_up if found is None else found.is_dropped
         state = ExtensionState.COMPLETE if is_removed else _state_of(member.instance, found)
         if state is not ExtensionState.COMPLETE:
             return ExtensionProgress(state, name, number)

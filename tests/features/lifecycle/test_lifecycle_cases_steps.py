@@ -18,6 +18,12 @@ from providers.simulated.world.scenario import BadTemplate, ExtensionFault, Heal
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
 
 pytestmark = pytest.mark.slow
+AGENT = {
+    "name": "agent",
+    "publisher": "Microsoft.Azure.Extensions",
+    "type": "CustomScript",
+    "typeHandlerVersion": "2.1",
+}
 
 MORE_SIZES = [*SIZES, "Standard_D2ds_v5"]
 PENDING = {"tests": HookResult.PENDING}
@@ -304,19 +310,25 @@ def test_new_vm_outlasts_edit_without_extensions() -> None:
 @pytest.mark.parametrize("probe", [{"health": None}, {}], ids=["last", "beside-probe"])
 def test_failed_extension_leaves_the_spec(probe: dict[str, None]) -> None:
     """A new VM does not wait for a failed extension of its template that a person has removed from the spec."""
-    agent = {
-        "name": "agent",
-        "publisher": "Microsoft.Azure.Extensions",
-        "type": "CustomScript",
-        "typeHandlerVersion": "2.1",
-    }
     web = RunningFleet(replicas=1, template=template(**probe))
     web.scenario(extensions=(ExtensionFault("agent", times=1000),))
-    web.edit(template=template(**probe, extensions=[agent]), replicas=2)
+    web.edit(template=template(**probe, extensions=[AGENT]), replicas=2)
     web.run(15)
     web.edit(template=template(**probe))
     web.run(60)
     assert (web.stalled, web.plan.not_available) == (None, {})
+
+
+def test_earlier_template_keeps_its_extensions() -> None:
+    """After a rollback, a new VM whose extension has failed replaces no VM, although the spec lacks that extension."""
+    web = RunningFleet(template=template(extensions=[AGENT]), update=quick())
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.settle("RolledBack")
+    web.scenario(extensions=(ExtensionFault("agent", times=1000),))
+    web.ask(vm(1))
+    web.run(30)
+    assert vm(1) in web.vms
 
 
 @pytest.mark.slow
