@@ -15,13 +15,13 @@ from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create, Operate
-from controller.core.protection import limits
+from controller.core.protection import limits, suspension
 from controller.core.protection.deletion_blockers import scale_set_hold
 from controller.core.rollout.versions import pool_for
 from controller.core.scaling import scaling
 from controller.core.warm_pool import failures, fitness, starting
 from controller.core.warm_pool.record import WarmEntry, WarmStage, is_named
-from controller.spec.values import Action
+from controller.spec.values import Action, Process
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -211,6 +211,9 @@ def _obstacle(context: PlanningContext, members: Collection[Member]) -> Blocked 
     if context.fleet.drain is None:
         return None
     # A new VM is drained by a scale-in, which must be possible and must not prefer another VM.
+    # A VM shows only its first blocker, so its hold would hide a suspension.
+    if suspended := suspension.block(context.fleet, Process.DELETE, context.now):
+        return replace(suspended, detail=f"no VM can be drained for it: {suspended.detail}")
     blockers = [context.blockers.by_name.get(one.name) for one in members]
     # The hold or instance protection of a member says nothing about a new VM.
     shared = [one for one in blockers if one and one.reason not in _OF_ONE_VM]

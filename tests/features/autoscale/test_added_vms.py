@@ -121,3 +121,14 @@ def test_drain_pairs_no_former_successor() -> None:
     web.by_hand(vm(7), PowerOperation.DEALLOCATE)
     web.run(60)
     assert (web.recorded(), len(web.serving)) == (8, 6)
+
+
+@pytest.mark.slow
+def test_broken_successor_adds_nothing_during_the_drain() -> None:
+    """A successor that fails while its original is drained is not made up for: the original gets its traffic back."""
+    web = fleet_of_six(drain={"timeoutMinutes": 20})
+    web.ask(vm(1))
+    web.until(lambda: web.names("drain"))
+    web.region.make_unhealthy(vm(7))
+    web.run(30)
+    assert (web.names("create"), len(web.serving)) == ([vm(7)], 6)

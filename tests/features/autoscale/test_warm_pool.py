@@ -542,6 +542,17 @@ def test_held_members_leave_refill_alone() -> None:
     """A lost warm VM is replaced although all members are held, because the new one can be drained."""
     web = warm_fleet(drain={"timeoutMinutes": 1})
     web.hold(*web.serving)
-    web.lose(vm(4))
+    web.region.delete_one(web.fleet.ref, vm(4))
     web.run(40)
     assert (web.serving, web.deallocated) == ({vm(1), vm(2), vm(3)}, {vm(5), vm(6)})
+
+
+def test_holds_hide_no_suspension() -> None:
+    """While deletions are suspended, no warm VM is created, because it could not be drained."""
+    web = warm_fleet(drain={"timeoutMinutes": 1})
+    web.hold(*web.serving)
+    audit = {"process": "Delete", "owner": "ops", "reason": "audit", "until": "2099-01-01"}
+    web.edit(suspend=[audit])
+    web.region.delete_one(web.fleet.ref, vm(4))
+    web.run(30)
+    assert not web.names("create")
