@@ -193,6 +193,8 @@ class Ending:
                 del self._stalls[ref.name]
             if outcomes.lacks_vm_during_suspension(it.fleet, report):
                 continue
+            if outcomes.grows_after_quarantine(report):
+                continue
             if outcomes.lacks_template_of_other_daemon(world, report):
                 continue
             if outcomes.claims_stall(report, follows_load=bool(world.options.traits.autoscale)):

@@ -8,6 +8,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from controller.core.cost.record import parse_record
 from controller.core.disruption.operations_record import key_of_operation, parse_operations
 from controller.core.disruption.streaks import parse_streaks
 from controller.core.model import tag_values, tags
@@ -649,9 +650,7 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    # Nobody should have to wait for the end of a quarantine: docs/concepts/cost.md.
-    awaits_quarantine = said.reason == Prevented.COST_LIMIT and stall.observed.quarantined
-    if stall.plan.desired == len(done.now.members) and not (is_still_refused or awaits_quarantine):
+    if stall.plan.desired == len(done.now.members) and not is_still_refused:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
@@ -671,6 +670,16 @@ def lacks_vm_during_suspension(fleet: Fleet, stall: PassReport) -> bool:
     is_broken = said.reason in {"RepairFailed", "InstancesUnhealthy"}
     is_outdated = any(name in said.message for name in plan.rolling if name in plan.not_available)
     return is_suspended and is_broken and is_outdated and plan.observed <= plan.desired
+
+
+def grows_after_quarantine(stall: PassReport) -> bool:
+    """Whether the cost limit refuses more VMs than it has ever allowed, beside a quarantine. That is a stall: docs/concepts/cost.md."""
+    plan, observed = stall.plan, stall.observed
+    if not (plan and observed and observed.scale_set and observed.quarantined):
+        return False
+    allowed = parse_record(tag_values.joined(observed.scale_set.tags, tags.COST)).total()
+    is_at_limit = condition(stall, "Stalled").reason == Prevented.COST_LIMIT
+    return is_at_limit and allowed <= plan.observed < plan.desired
 
 
 def lacks_template_of_other_daemon(world: World, stall: PassReport) -> bool:
