@@ -48,6 +48,7 @@ def test_saved_plan_can_be_applied(shell: Shell) -> None:
             file.write_text(file.read_text().replace(f"{name}-rg", "shared-rg"))
         reconcile("specs")
         file.write_text(file.read_text().replace("replicas: 0", "replicas: 1"))
-        reconcile(str(file))
+        # A VM that becomes healthy between the plan and its use would outdate it too.
+        reconcile(str(file), "--until-converged")
         reconcile("specs", "--dry-run", "--out", "plan.json")
         reconcile("specs", "--apply", "plan.json")
