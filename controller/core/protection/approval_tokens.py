@@ -14,7 +14,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -69,17 +69,17 @@ class UsedApprovals:
     """The counter of approvals of a scale set, and the last used tokens, the latest first.
 
     ``since`` is when the latest was first used; None if its deletion is complete.
-    ``adopted`` is the ``adopted_number`` of the present VMs, and is not stored.
+    ``members`` are the present VMs, and are not stored.
     """
 
     count: int = 0
     tokens: tuple[str, ...] = ()
     since: datetime | None = None
-    adopted: int = 0
+    members: Sequence[Member] = field(default=(), repr=False, compare=False)
 
-    def number_for(self, cause: Cause) -> int:
+    def number_for(self, fleet: Fleet, cause: Cause) -> int:
         """Return the number from which the next token for this cause is computed."""
-        return self.count + self.adopted if cause is Cause.ADOPTION else self.count
+        return self.count + (_adopted_number(fleet, self.members) if cause is Cause.ADOPTION else 0)
 
     @property
     def accepts_token_of_text(self) -> bool:
@@ -92,13 +92,13 @@ class UsedApprovals:
         return self.tokens[0] if is_valid and self.tokens else ""
 
 
-def read_approvals(fleet: Fleet, observed: Observed) -> UsedApprovals:
+def read_approvals(observed: Observed) -> UsedApprovals:
     """Return what the tokens of a fleet depend on beside its spec."""
     used = parse(approved_tag(observed).get(APPROVED))
-    return replace(used, adopted=adopted_number(fleet, observed.members))
+    return replace(used, members=observed.members)
 
 
-def adopted_number(fleet: Fleet, members: Sequence[Member]) -> int:
+def _adopted_number(fleet: Fleet, members: Sequence[Member]) -> int:
     """Return a number for the VMs that adoptions have added. The spec cannot tell: a name may have no VM yet, or be removed."""
     named = {name.lower() for name in fleet.adopt}
     marked = {vm.name.lower() for vm in members if vm.adopted or SURPLUS in vm.instance.tags}
@@ -153,10 +153,12 @@ def token_in_direction(fleet: Fleet, count: int, cause: Cause, direction: Direct
     return f"{number % _TOKENS:012x}"
 
 
-def deletion_tokens(fleet: Fleet, count: int, adopted: int = 0) -> frozenset[str]:
+def deletion_tokens(fleet: Fleet, count: int, members: Sequence[Member] = ()) -> frozenset[str]:
     """Return the tokens of all deletions that could be approved now."""
-    used = UsedApprovals(count, adopted=adopted)
-    return frozenset(deletion_token(fleet, used.number_for(cause), cause) for cause in _DELETIONS)
+    used = UsedApprovals(count, members=members)
+    return frozenset(
+        deletion_token(fleet, used.number_for(fleet, cause), cause) for cause in _DELETIONS
+    )
 
 
 def is_still_awaited(
@@ -164,7 +166,7 @@ def is_still_awaited(
 ) -> bool:
     """Whether the token of a recorded wait is for the present numbers. Another direction of a migration ends no wait."""
     return bool(token) and any(
-        token == token_in_direction(fleet, used.number_for(cause), cause, direction)
+        token == token_in_direction(fleet, used.number_for(fleet, cause), cause, direction)
         for direction in (None, *Direction)
         for cause in causes
     )
@@ -230,7 +232,7 @@ def approval_for(
     """Return the approval of a deletion with its token, and whether it is given."""
     # Specs may have a token of version 0.1.0, which is that of their text.
     of_text = approval_token(fleet) if used.accepts_token_of_text else ""
-    token = deletion_token(fleet, used.number_for(cause), cause)
+    token = deletion_token(fleet, used.number_for(fleet, cause), cause)
     # When the VMs are adopted, or the rules accepted, the rest of the deletion is an ordinary one.
     causes = (cause, Cause.ADOPTION, Cause.AUTOSCALE) if cause is Cause.REQUESTED else (cause,)
     in_use = used.in_use(now)

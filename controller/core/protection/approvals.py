@@ -146,7 +146,7 @@ def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
 
 def read_used(context: PlanningContext) -> UsedApprovals:
     """Return the approvals of the scale set. Adopting VMs ends the one in use, which was given without them."""
-    used = read_approvals(context.fleet, context.observed)
+    used = read_approvals(context.observed)
     return replace(used, since=None) if context.adopting else used
 
 

@@ -23,12 +23,9 @@ def tokens_for(region: SimulatedRegion, fleet: Fleet, *, every: bool = False) ->
     """
     shown = all_shown(region.world.vms.members(fleet.ref), region.clock, region.scenario)
     members = [read_member(fleet.ref, instance) for instance in shown]
-    count, adopted = (
-        _counter(region, fleet, members),
-        approval_tokens.adopted_number(fleet, members),
-    )
+    count = _counter(region, fleet, members)
     first = approval_tokens.deletion_token(fleet, count)
-    others = approval_tokens.deletion_tokens(fleet, count, adopted) - {first} if every else ()
+    others = approval_tokens.deletion_tokens(fleet, count, members) - {first} if every else ()
     return " ".join((approval_token(fleet), first, *sorted(others)))
 
 
