@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.autoscale.counts import has_open_edit
+from controller.core.autoscale.counts import has_open_edit, read_counts
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.quarantine_record import read_entries
@@ -218,7 +218,21 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
     if is_paused and not fleet.absent and in_use in before_pause:
         return True
     is_wanted = approval_for(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
-    return is_wanted and bool(context.by_phase.live if fleet.absent else context.surplus())
+    if fleet.absent:
+        return is_wanted and bool(context.by_phase.live)
+    return is_wanted and (bool(context.surplus()) or _shrinks_with_adopted_vm(context))
+
+
+def _shrinks_with_adopted_vm(context: PlanningContext) -> bool:
+    """Whether a pool is between two steps back from an override, the next of which would need this approval again."""
+    entries = read_counts(context.fleet, context.observed)
+    return any(
+        adoption.is_added(context, vm)
+        for pool in context.fleet.pools
+        if pool.autoscale is None and pool.name in entries
+        if entries[pool.name].state.override is None and pool.count > pool.replicas
+        for vm in context.members_of(pool, context.by_phase.live)
+    )
 
 
 def new_tag_value(

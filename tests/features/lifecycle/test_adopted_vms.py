@@ -13,6 +13,7 @@ from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
 from controller.core.model.steps import Delete
 from controller.core.plan import observe_context
+from controller.core.protection import approval_tokens
 from controller.core.rollout import control
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.rollout_picture import rollout_pictures
@@ -629,6 +630,21 @@ def test_unused_approval_covers_no_later_adoption(replicas: int, *, is_undone: b
         web.edit(adopt=["anna"], replicas=3)
     web.run(25)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
+def test_approval_outlasts_steps_after_an_override() -> None:
+    """A pool with an adopted VM shrinks in steps after its override, and asks for one approval, not one for each step."""
+    web = ScalingFleet(replicas=2)
+    web.scale(7, minutes=60)
+    web.reach(7)
+    web.scale(None)
+    create_by_hand(web, "anna", "1", {})
+    web.edit(adopt=["anna"])
+    web.until(lambda: web.stalled == "ApprovalNeeded")
+    web.approve()
+    web.run(180)
+    assert (len(web.vms), web.stalled) == (2, None)
+    assert not approval_tokens.parse(web.tags[tags.APPROVED]).since
 
 
 def test_approval_covers_no_later_vm() -> None:
