@@ -79,14 +79,13 @@ def _scheduled(
     running = min((schedule.min_replicas for schedule in rules.off_hours), default=inf)
     if not _applies(traits.off_hours, at, later=1, earlier=lead):
         return low, inf
+    left = max(_left_by_override(world, fleet, pool, moment), _left_by_maximum(fleet, pool, moment))
     if not _applies(traits.off_hours, at, later=1, earlier=lead + _SHORTEST_OFF_MINUTES):
         # It is too late to lower the count, but it must not rise.
-        left = _left_by_override(world, fleet, pool, moment)
-        left = max(left, _left_by_maximum(fleet, pool, moment))
         running = max(running, recorded_count(pool, moment) or 0, left)
     elif not all(_has_same(spec, pool) for spec in world.specs_of(fleet.ref)):
         # After an edit, the count falls only when a plan has found that this needs no approval.
-        running = max(running, _left_by_override(world, fleet, pool, moment))
+        running = max(running, left)
     raised *= _applies(traits.schedule, at, later=-lead, earlier=-1)
     return low, max(raised, running)
 
