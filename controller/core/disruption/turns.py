@@ -7,6 +7,7 @@ and a VM that the fleet could not spare even after all other work is an obstacle
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -15,7 +16,12 @@ from controller.core.disruption.candidate import Effect, present_records
 from controller.core.disruption.order import in_order, state_rank
 from controller.core.disruption.outdated import is_long_unhealthy
 from controller.core.disruption.promised_places import is_capped_everywhere
-from controller.core.disruption.work import is_committed, is_under_way, needs_substitute
+from controller.core.disruption.work import (
+    has_substitutes,
+    is_committed,
+    is_under_way,
+    needs_substitute,
+)
 from controller.core.gate import floor
 from controller.core.gate.ledger import open_ledger
 from controller.core.gate.proposal import Kind
@@ -23,7 +29,7 @@ from controller.core.model.availability import Answer
 from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.tags import created_from
 from controller.core.protection.disruption_blockers import is_off_on_purpose
-from controller.core.rollout import advance, members, steps, versions
+from controller.core.rollout import advance, in_place, members, steps, versions
 from controller.core.rollout.failures import grace_period
 from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action
@@ -35,6 +41,7 @@ if TYPE_CHECKING:
     from controller.core.disruption.candidate import Candidate
     from controller.core.gate.ledger import Ledger
     from controller.core.model.observed import Member
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool
 
 _NEXT_STEP = Blocked(Prevented.ROLLOUT_STEP, "it belongs to a later step of the rollout")
@@ -72,7 +79,7 @@ def within_steps(
             for vm in members.outdated(context, pool, progress)
             if vm.name in able or (_has_part_of(pool, vm) and vm.name not in skipped)
         )
-        ordered = in_order(context, own, lambda vm: _rank_in_step(context, vm))
+        ordered = in_order(context, own, partial(_rank_in_step, context, progress))
         later.update(
             vm.name for vm in islice(ordered, steps.may_change(context, pool, progress), None)
         )
@@ -94,7 +101,18 @@ def _has_part_of(pool: Pool, member: Member) -> bool:
     )
 
 
-def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
+def _can_wait(context: PlanningContext, progress: Progress, member: Member) -> bool:
+    """Whether a half-changed VM serves, and is to be replaced after all. That may need the deletion of a VM that has its successor."""
+    pool = context.pools[member.name]
+    return (
+        context.serving[member.name] is Answer.YES
+        and has_substitutes(context, pool)
+        and not in_place.is_being_replaced(context, member)
+        and in_place.action_for(context, pool, progress, member) is Action.REPLACE
+    )
+
+
+def _rank_in_step(context: PlanningContext, progress: Progress, member: Member) -> tuple[int, ...]:
     """A marked VM gives way only to one in a worse state that will not come back by itself, because it may be waiting for that."""
     record = present_records(context).get(member.name)
     is_marked = (
@@ -105,11 +123,13 @@ def _rank_in_step(context: PlanningContext, member: Member) -> tuple[int, ...]:
     )
     is_silent = context.availability[member.name].is_overdue(context.now)
     is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
-    has_part = _has_part_of(context.pools[member.name], member)
+    is_whole = not members.is_half_changed(member)
+    if not is_whole and _can_wait(context, progress, member):
+        is_whole, is_marked = True, False
+    has_part = not is_whole and _has_part_of(context.pools[member.name], member)
     is_changing = has_part or (is_marked and record and is_committed(record))
     worst_first = state_rank(context, member) if is_down else 0
     is_surplus = has_surplus_slot(context.fleet, member.instance)
-    is_whole = not members.is_half_changed(member)
     is_capped = is_capped_everywhere(context, member)
     # The additional VM of a restart changes the order of the domains. If the rollout then chose its VM, the restart would move to another.
     has_other_work = record is not None and record.reason in PLANNED_RESTARTS and not record.waits

@@ -632,6 +632,17 @@ def test_unused_approval_covers_no_later_adoption(replicas: int, *, is_undone: b
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
 
 
+def test_restart_lets_begun_replacement_end_first() -> None:
+    """A restart during changes in place gives its step to the VM that has a successor already."""
+    web = RunningFleet(replicas=6, update=quick(maxSurge="100%"), adoptionPolicy="Replace")
+    create_by_hand(web, "anna", "3", image("0.9.0"))
+    web.edit(replicas=7, adopt=["anna"], template=template(userData={"inline": "new"}))
+    web.until(lambda: web.sent("create") and len(web.sent("userData")) > 1)
+    web.command("restart")
+    web.converge()
+    assert web.names("delete")[0] == "anna"
+
+
 def test_approval_outlasts_steps_after_an_override() -> None:
     """A pool with an adopted VM shrinks in steps after its override, and asks for one approval, not one for each step."""
     web = ScalingFleet(replicas=2)
