@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -10,7 +11,14 @@ from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tags
 from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
 from providers.operations import TagChange
-from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
+from providers.simulated.world.scenario import (
+    Call,
+    CallFailure,
+    CallFault,
+    CapacityLimit,
+    CreationFault,
+    CreationOutcome,
+)
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 
@@ -39,6 +47,34 @@ def test_resized_vm_follows_in_later_pass() -> None:
     web.run(5)
     assert web.vms[vm(1)].tags[tags.POOL] == "front"
     assert web.names("create") == []
+
+
+def renamed_without_tags(*others: dict[str, Any]) -> RunningFleet:
+    """Return a fleet whose scale set has the new name of its pool on record, while the VM still has the former one."""
+    web = RunningFleet(**pools() | {"pools": [*pools(blue=1)["pools"], *others]}, update=quick())
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(pools=[*pools(front=1)["pools"], *others])
+    web.one_pass()
+    assert web.vms[vm(1)].tags[tags.POOL] == "blue"
+    web.scenario(failures=())
+    return web
+
+
+def test_second_edit_during_rename_starts_rollout() -> None:
+    """A VM that goes to an empty pool with another size, before it has the tag of its renamed pool, is replaced there."""
+    large = pools(large=0)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+    web = renamed_without_tags(large)
+    web.edit(pools=[*pools(front=0)["pools"], large | {"replicas": 1}])
+    web.converge()
+    assert [found.size for found in web.vms.values()] == ["Standard_D4s_v5"]
+
+
+def test_interrupted_rename_replaces_no_resized_vm() -> None:
+    """A size that a person has changed is only reported, also if the VM gets the tag of its renamed pool late."""
+    web = renamed_without_tags()
+    web.region.world.store(replace(web.region.vm(vm(1)), size="Standard_D4s_v5"))
+    web.run(30)
+    assert (web.vms[vm(1)].tags[tags.POOL], web.names("create")) == ("front", [])
 
 
 def test_resized_vm_is_tagged_first() -> None:
