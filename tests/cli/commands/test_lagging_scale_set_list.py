@@ -47,8 +47,10 @@ def test_saved_plan_can_be_applied(shell: Shell) -> None:
             file = shell.folder / shell.spec(name, replicas=0)
             file.write_text(file.read_text().replace(f"{name}-rg", "shared-rg"))
         reconcile("specs")
-        file.write_text(file.read_text().replace("replicas: 0", "replicas: 1"))
-        # A VM that becomes healthy between the plan and its use would outdate it too.
-        reconcile(str(file), "--until-converged")
+        # An override changes only the scale set. A new VM would outdate the plan too, by becoming healthy.
+        ran = shell.run(
+            "scale", names[-1], "--replicas=1", "--for=1d", "--specs=specs", *arm.options()
+        )
+        assert ran.code == 0, ran.err
         reconcile("specs", "--dry-run", "--out", "plan.json")
         reconcile("specs", "--apply", "plan.json")
