@@ -13,6 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
 from controller.core.protection import limits
+from controller.core.protection.locks import read_only_lock
 from controller.core.rollout import (
     edits,
     failures,
@@ -149,9 +150,10 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
 
 
 def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
-    """Return the VMs with the tag of a pool which the spec no longer has, unless they take its entry along to another one.
+    """Return the VMs that keep the entry of a pool which the spec no longer has.
 
-    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. Slots cannot move.
+    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. One that a lock keeps from
+    getting the tag takes the entry along to its new pool instead. Slots cannot move.
     """
     pools = context.fleet.pools
     present = {pool.name for pool in pools}
@@ -165,7 +167,8 @@ def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -
         tagged = [
             vm
             for vm in on_record
-            if context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken
+            if not read_only_lock(context.fleet.ref.instance_id(vm.name), context.observed.locks)
+            or (context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken)
         ]
     return [*context.by_phase.outside, *tagged]
 

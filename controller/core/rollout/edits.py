@@ -74,7 +74,7 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         return idle if known else _with_proven(context, pool, idle)
     before = adopted.with_baseline(context, pool, before)
     if versions.has_digest(version, before.target):
-        return _for_unrecorded(context, pool, before, known)
+        return before
     started = _started(context, pool, before, next_edit(known))
     passed = len(context.fleet.update.steps) + 1
     if versions.has_digest(version, started.good) and not started.oldest:
@@ -92,23 +92,6 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
         keeps_sizes = earlier is not None and set(earlier.sizes) <= set(pool.sizes)
         return replace(done, skipped=started.skipped) if keeps_sizes else done
     return started
-
-
-def _for_unrecorded(
-    context: PlanningContext, pool: Pool, progress: Progress, known: Mapping[str, Progress]
-) -> Progress:
-    """Start a rollout for outdated VMs that join an empty pool, if an earlier rename has taken the entry of their former one."""
-    if progress.state is not State.IDLE:
-        return progress
-    own = [vm for vm in context.observed.managed if context.pool_of(vm) is pool]
-    if not own or any(
-        not vm.pool or vm.pool == pool.name or key_of_pool(vm.pool) in known for vm in own
-    ):
-        return progress
-    started = _started(context, pool, progress, next_edit(known))
-    # Otherwise this is the renamed pool itself, in which differences are only reported.
-    is_other = started.good not in {progress.target, progress.good}
-    return started if is_other and members.outdated(context, pool, started) else progress
 
 
 def _predates_template(context: PlanningContext, pool: Pool) -> bool:

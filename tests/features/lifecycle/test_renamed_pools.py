@@ -77,6 +77,25 @@ def test_interrupted_rename_replaces_no_resized_vm() -> None:
     assert (web.vms[vm(1)].tags[tags.POOL], web.names("create")) == ("front", [])
 
 
+def test_interrupted_rename_starts_no_rollout() -> None:
+    """Outdated VMs that no rollout is for stay, also if they get the tag of their renamed pool late."""
+    web = RunningFleet(**pools(blue=3), update=quick())
+    web.edit(**pools(NEW, blue=3))
+    web.one_pass()
+    web.command("pause")
+    web.run(10)
+    web.write_tags({})
+    web.new_process()
+    web.run(30)
+    web.forget()
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(**pools(NEW, front=3))
+    web.one_pass()
+    web.scenario(failures=())
+    web.run(45)
+    assert web.names("create", "delete") == []
+
+
 def test_resized_vm_is_tagged_first() -> None:
     """A VM of an unlisted size stays in a renamed and edited pool that grows, and that is too large to be tagged in one pass."""
     count = MAX_TAGS_PER_PASS + 1
