@@ -342,6 +342,7 @@ def _extensions(context: PlanningContext) -> Iterator[str]:
     removed: dict[str, list[str]] = {}
     waiting: list[str] = []
     for member in extensions.concerned(context):
+        progress = extensions.extension_progress(context.pools[member.name], member)
         for one in extensions.failed(member.instance):
             code = one.failure.code if one.failure else "Azure gives no reason"
             remedy = (
@@ -349,12 +350,12 @@ def _extensions(context: PlanningContext) -> Iterator[str]:
                 if member.set_up
                 else "to have it installed again, remove it from the VM"
             )
-            remedy = "it is not in the spec, so that changes nothing" if one.is_foreign else remedy
+            if one.is_foreign and one.name.lower() != progress.extension.lower():
+                remedy = "it is not in the spec, so that changes nothing"
             words = f"extension {one.name} failed ({code}); {remedy}"
             failed.setdefault(words, []).append(member.name)
         for name in extensions.removed(context.pools[member.name], member):
             removed.setdefault(name, []).append(member.name)
-        progress = extensions.extension_progress(context.pools[member.name], member)
         if progress.state is extensions.ExtensionState.NOT_RUNNING:
             waiting.append(member.name)
     for words, names in sorted(failed.items()):

@@ -329,6 +329,7 @@ def test_earlier_template_keeps_its_extensions() -> None:
     web.ask(vm(1))
     web.run(30)
     assert vm(1) in web.vms
+    assert any("installed again, remove it from the VM" in note for note in web.plan.notes)
 
 
 @pytest.mark.slow
