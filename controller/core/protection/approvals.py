@@ -224,7 +224,10 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
 
 
 def _shrinks_with_adopted_vm(context: PlanningContext) -> bool:
-    """Whether a pool is between two steps back from an override, the next of which would need this approval again."""
+    """Whether a pool is between two steps back from an override, the next of which would need this approval again.
+
+    With ``autoscale``, nothing tells these steps from falling demand, which has no end.
+    """
     entries = read_counts(context.fleet, context.observed)
     return any(
         adoption.is_added(context, vm)
