@@ -92,6 +92,12 @@ def test_passing_options_are_not_shrunk() -> None:
     assert (found.options, found.tried) == (large_options(), 1)
 
 
+def test_invalid_features_end_their_run() -> None:
+    """Options with which no spec is valid are no smaller case of a violation, and their run ends."""
+    options = replace(draw(7, plain=True), traits=Traits(update={"maxSurge": -1}))
+    assert broken_by(options).what == "RuntimeError"
+
+
 @pytest.mark.slow
 def test_planted_bug_is_shrunk() -> None:
     """With a planted bug, the shrunk options violate the same invariant with fewer faults in less time."""

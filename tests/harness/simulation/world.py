@@ -7,7 +7,6 @@ invariants. Then the faults end, and the work on each fleet must end too. Then n
 from __future__ import annotations
 
 import asyncio
-import itertools
 import random
 import shutil
 from collections import Counter
@@ -104,6 +103,7 @@ _PRICES = Prices(
     START,
 )
 _STEP = 10.0
+_COUNTS_TRIED = 50
 _PAGE = 3
 """VMs on a page of a list in runs with ARM, so that most lists have several pages, and one of them can fail."""
 
@@ -458,7 +458,9 @@ class World:
             if options.traits.follows_image:
                 empty = replace(empty, versions=(Version(LATEST),) * len(empty.versions))
             replicas = options.replicas or self.rng.randrange(1, options.max_replicas + 1)
-            sizes = (with_replicas(empty, count, self.rng) for count in itertools.count(replicas))
+            # Shrinking can leave features with which no count is valid.
+            counts = range(replicas, replicas + _COUNTS_TRIED)
+            sizes = (with_replicas(empty, count, self.rng) for count in counts)
             self.desired[name] = next(filter(self.repository.accepts, sizes))
         for ref in self.refs if options.traits.migration else ():
             create_old_set(self.region.world, ref, self.desired[ref.name].replicas)
