@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context import scale_set_tags
+from controller.core.lifecycle import gone_record
 from controller.core.model import manager, tag_values, tags
 from controller.core.model.existing_set import zones_to_write
 from controller.core.model.reasons import Reason
@@ -147,8 +148,11 @@ def _needs_count(step: Step) -> bool:
 def has_counts(work: ExecutionContext, progress: Progress) -> bool:
     """Whether the scale set has the counts and the warm pool of the plan."""
     found = progress.scale_set.tags if progress.scale_set else {}
-    # A VM that is deleted before the first record for its hooks would never be cleaned up.
-    needed = {tags.REPLICAS, tags.WARM} | ({tags.GONE} - found.keys())
+    needed = {tags.REPLICAS, tags.WARM}
+    # A VM that is deleted before the record for its hooks has its name would never be cleaned up.
+    gone = gone_record.parse_record(tag_values.joined(found, tags.GONE), work.plan.reservation.next)
+    if gone is None or not all(map(gone.covers, work.plan.victims)):
+        needed.add(tags.GONE)
     if tags.VACATED in found or len(found) < tags.TAG_LIMIT:
         needed.add(tags.VACATED)
     wanted = (one for one in work.plan.records if one[0] in needed)

@@ -13,6 +13,7 @@ from controller.core.model import tag_values
 from controller.core.model.hooks import HookPhase, HookResult
 from providers import operations
 from providers.simulated.provider import SimulatedProvider
+from providers.simulated.world.scenario import Call, CallFailure, CallFault, ForeignInstance
 from tests.harness.running_fleet import RunningFleet, vm
 
 if TYPE_CHECKING:
@@ -71,6 +72,21 @@ def test_added_with_a_scale_in() -> None:
     web.edit(replicas=1, scaleIn={"remove": [vm(2)]}, goneHooks=["forget"])
     web.converge()
     assert called(web) == [vm(2)]
+
+
+def test_adopted_vm_is_recorded_before_deletion() -> None:
+    """An adopted VM is cleaned up although the scale set could not be updated from its adoption until its scale-in."""
+    web = fleet(replicas=2)
+    web.scenario(foreign_instances=(ForeignInstance(web.region.clock.elapsed + 1, "db", zone="3"),))
+    web.skip(3)
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.SERVER_ERROR, times=99),))
+    web.edit(replicas=3, adopt=["db"])
+    web.one_pass()
+    web.edit(replicas=2, adopt=None, scaleIn={"remove": ["db"]})
+    web.run(5)
+    web.scenario(failures=())
+    web.run(10)
+    assert (web.names("delete"), called(web)) == (["db"], ["db"])
 
 
 @dataclass
