@@ -242,13 +242,23 @@ def _rollout(
         return replace(found, held=found.is_rolled_back)
     if stop := _stop(context, progress):
         is_failure = progress.pause not in {None, Pause.ASKED}
-        # In a pool that wants no VMs, the scale-in takes those that the rollout could not change.
-        is_stuck = is_failure and pool.wanted.desired > 0
+        is_stuck = is_failure and not _is_ended_by_scale_in(context, pool, progress)
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
         found = replace(found, starts_by_itself=waits.passes or waits.until is not None)
         return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
     return _in_steps(found, context, pool, progress, draft)
+
+
+def _is_ended_by_scale_in(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a scale-in takes the VMs that a rollout could not change, and leaves none that has to prove the template."""
+    if not pool.wanted.desired:
+        return True
+    outdated = {vm.name for vm in members.outdated(context, pool, progress)}
+    records = context.disruption_records.items()
+    leaving = {name for name, record in records if record.reason is Reason.SCALE_IN}
+    staying = (vm for vm in members.active(context, pool) if vm.name not in leaving)
+    return bool(outdated) and outdated <= leaving and all(vm.adopted for vm in staying)
 
 
 def _in_steps(

@@ -11,6 +11,7 @@ import pytest
 from controller.core import guard
 from controller.core.later_steps import with_later_steps
 from controller.core.model import tags
+from controller.core.model.hooks import HookResult
 from controller.core.model.steps import Delete
 from controller.core.plan import observe_context
 from controller.core.protection import approval_tokens
@@ -28,6 +29,7 @@ from providers.simulated.world.scenario import (
     CallFault,
     CreationFault,
     CreationOutcome,
+    RefusedChange,
 )
 from tests.harness.running_fleet import (
     IMAGE,
@@ -384,6 +386,26 @@ def test_assumed_pause_stalls_no_emptied_pool() -> None:
     web.edit(replicas=0, adopt=None)
     web.one_pass()
     assert (len(web.sent("delete")), web.stalled) == (3, None)
+
+
+def test_no_stall_for_vms_that_leave() -> None:
+    """A rollout that Azure has refused needs no person while a scale-in drains its VMs, and only adopted ones stay."""
+    drain = {"hooks": ["leave"], "timeoutMinutes": 30}
+    hooks = {"leave": HookResult.PENDING}
+    web = RunningFleet(
+        hooks, replicas=1, update=quick(), template=template(userData={"inline": "A"})
+    )
+    create_by_hand(web, "anna", "2", {})
+    web.region.add(RefusedChange())
+    web.edit(template=template(userData={"inline": "B"}))
+    web.until(lambda: web.stalled == "NeedsReplacement")
+    web.edit(replicas=2, adopt=["anna"], drain=drain)
+    web.run(3)
+    web.edit(replicas=1, scaleIn={"remove": [vm(1)]})
+    web.until(lambda: web.stalled == "ApprovalNeeded")
+    web.approve()
+    web.run(5)
+    assert (set(web.disruption_records), web.stalled) == ({vm(1)}, None)
 
 
 def test_early_pause_outlasts_the_tags() -> None:

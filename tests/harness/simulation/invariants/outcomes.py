@@ -650,21 +650,11 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    is_moot = is_still_refused or _has_lost_paused_vms(done, stall)
-    if stall.plan.desired == len(done.now.members) and not is_moot:
+    if stall.plan.desired == len(done.now.members) and not is_still_refused:
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
         )
-
-
-def _has_lost_paused_vms(done: Situation, stall: PassReport) -> bool:
-    """Whether a stall named a pause that still waits for a person, although a scale-in has taken all VMs of that rollout."""
-    plan, rollouts = stall.plan, filter(None, map(done.now.rollout, done.fleet.pools))
-    assert plan is not None
-    names_pause = "it is paused, because" in condition(stall, "Stalled").message
-    are_gone = plan.observed > plan.desired and done.now.members.keys().isdisjoint(plan.rolling)
-    return names_pause and are_gone and any(progress.pause for progress in rollouts)
 
 
 def lacks_vm_during_suspension(fleet: Fleet, stall: PassReport) -> bool:
