@@ -225,12 +225,12 @@ class RunningFleet:
             tag_values.with_value(self.tags, tags.LEAVING, disruption_records.format_records(found))
         )
 
-    def command(self, name: str) -> None:
+    def command(self, name: str, pool: str | None = None) -> None:
         """Write what ``evenkeel rollout NAME`` writes."""
         seen, command = self.preview(), control.Command(name)
         context = observe_context(self.fleet, seen.observed, seen.memory, self.region.clock.now)
-        assert not control.refusal(context, command)
-        value = control.after_command(context, command)
+        assert not control.refusal(context, command, pool)
+        value = control.after_command(context, command, pool)
         self.write_tags(tag_values.with_value(self.tags, tags.ROLLOUT, value))
 
     def write_tags(self, new: Mapping[str, str]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -13,7 +13,6 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, ROLLOUT, WAVE
 from controller.core.protection import limits
-from controller.core.protection.locks import read_only_lock
 from controller.core.rollout import (
     edits,
     failures,
@@ -131,6 +130,11 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     """
     fleet, stored = context.fleet, read_progress(context.observed)
     found = {one.key: one for one in entries}
+    found |= {
+        former: replace(found[heir], key=former)
+        for former, heir in _renames(context, stored)
+        if heir in found
+    }
     kept: set[str] = set()
     if fleet.update.rolling and (staying := in_removed_pools(context, stored)):
         kept = {key_of_pool(vm.pool or "") for vm in staying}
@@ -149,11 +153,29 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     return format_progress((*found.values(), *others))
 
 
-def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
-    """Return the VMs that keep the entry of a pool which the spec no longer has.
+def _renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:
+    """Yield the former and the new key of each renamed pool whose VMs do not have their new tags yet.
 
-    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. One that a lock keeps from
-    getting the tag takes the entry along to its new pool instead. Slots cannot move.
+    A further edit can send these VMs to a pool that needs their entry, so the former name keeps a copy of it.
+    """
+    pools = {pool.name: pool for pool in context.fleet.pools}
+    joined: defaultdict[str, set[str | None]] = defaultdict(set)
+    for vm in (vm for vm in context.observed.managed if (vm.pool or "") not in pools):
+        pool = context.pool_of(vm)
+        joined[key_of_pool(vm.pool or "")].add(pool.name if pool else None)
+    for former, (name, *others) in joined.items():
+        if name is None or others or former not in stored:
+            continue
+        heir = key_of_pool(name)
+        is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
+        if is_copy or edits.inherited(context, pools[name], stored):
+            yield former, heir
+
+
+def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
+    """Return the VMs with the tag of a pool which the spec no longer has, unless they take its entry along to another one.
+
+    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. Slots cannot move.
     """
     pools = context.fleet.pools
     present = {pool.name for pool in pools}
@@ -167,8 +189,7 @@ def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -
         tagged = [
             vm
             for vm in on_record
-            if not read_only_lock(context.fleet.ref.instance_id(vm.name), context.observed.locks)
-            or (context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken)
+            if context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken
         ]
     return [*context.by_phase.outside, *tagged]
 

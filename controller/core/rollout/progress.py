@@ -168,6 +168,10 @@ class Progress:
         image = self.image or self.good_image
         return replace(idle, edit=self.edit, baseline=self.baseline, image=image)
 
+    def is_copy_of(self, other: Progress) -> bool:
+        """Whether the entry of another pool says the same."""
+        return self.key != other.key and replace(self, key=other.key).text == other.text
+
     def has_skipped(self, serial: int) -> bool:
         """Whether a finished rollout had to leave the size of the VM with this serial number."""
         return any(serial in serials for serials in self.skipped)

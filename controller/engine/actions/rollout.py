@@ -14,8 +14,10 @@ from controller.core.rollout import advance, control, pause_record
 from controller.core.rollout.control import Command
 from controller.core.rollout.progress import (
     Pause,
+    Progress,
     State,
     format_progress,
+    key_of_pool,
     parse_progress,
     read_progress,
 )
@@ -26,6 +28,8 @@ from controller.engine.actions.requests import ActionError, ActionRequest
 from controller.spec.values import ReplacePolicy
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from controller.core.context.planning_context import PlanningContext
 
 _DONE = {
@@ -185,10 +189,19 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
 def differs_from_record(context: PlanningContext) -> bool:
     """Whether the fleet was last reconciled with other templates or pools than this spec has."""
     own = parse_progress(advance.tag_value(context, advance.advance(context).values()))
-    return any(
-        key not in own or own[key].target != one.target
-        for key, one in read_progress(context.observed).items()
-    )
+    stored = _targets(context, read_progress(context.observed))
+    return not stored.items() <= _targets(context, own).items()
+
+
+def _targets(context: PlanningContext, entries: Mapping[str, Progress]) -> dict[str, str]:
+    """Return the target of each pool, without the copy that a renamed one has under its former name."""
+    keys = {key_of_pool(pool.name) for pool in context.fleet.pools}
+    heirs = [one for key, one in entries.items() if key in keys]
+    return {
+        key: one.target
+        for key, one in entries.items()
+        if key in keys or not any(map(one.is_copy_of, heirs))
+    }
 
 
 def daemon_with_other_template(context: PlanningContext) -> str:
@@ -202,6 +215,6 @@ def daemon_with_other_template(context: PlanningContext) -> str:
         or record.spec == manager.spec_of(context.fleet)
     ):
         return ""
-    stored = {key: one.target for key, one in read_progress(context.observed).items()}
+    stored = _targets(context, read_progress(context.observed))
     own = {one.key: one.target for one in advance.advance(context).values()}
     return record.host if stored and stored != own else ""

@@ -247,6 +247,27 @@ def test_one_pool_is_paused(shell: Shell) -> None:
     assert [one["state"] == "Paused" for one in fleet.status()["pools"]] == [False, True]
 
 
+@pytest.mark.parametrize("renamed", [{"b": 2}, {"b": 1, "c": 1}], ids=["one", "split"])
+def test_command_follows_rename(shell: Shell, renamed: dict[str, int]) -> None:
+    """Commands accept a spec with a renamed pool after one pass with it, and not before."""
+    text = (shell.folder / shell.spec(replicas=1)).read_text(encoding="utf-8")
+    head, _, pool = text.replace("  replicas: 1\n", "").partition("  sizes:")
+
+    def write(counts: dict[str, int]) -> None:
+        pools = (
+            f"  - name: {name}\n    replicas: {count}\n" + indent(f"  sizes:{pool}", "  ")
+            for name, count in counts.items()
+        )
+        shell.write(PATH, f"{head}  update: {{}}\n  pools:\n{''.join(pools)}")
+
+    write({"a": 2})
+    assert RunningFleet(shell).reconcile().code == 0
+    write(renamed)
+    assert shell.run("rollout", "restart", "web").code == 1
+    assert shell.run("reconcile", PATH).code == 0
+    assert shell.run("rollout", "restart", "web").code == 0
+
+
 def test_other_spec_without_daemon_keeps_the_record(shell: Shell) -> None:
     """Where a pipeline reconciles, commands with an older checkout neither end a rollback nor pretend to undo something."""
     fleet = RunningFleet.create(shell, "update: {steps: []}", replicas=2)

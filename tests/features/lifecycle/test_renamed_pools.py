@@ -96,6 +96,35 @@ def test_interrupted_rename_starts_no_rollout() -> None:
     assert web.names("create", "delete") == []
 
 
+def test_second_rename_keeps_undo() -> None:
+    """A rollout that is undone before the VMs have the tags of their renamed pool stays undone after another rename."""
+    web = RunningFleet(**pools(blue=3), update=quick())
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(**pools(NEW, front=3))
+    web.one_pass()
+    web.command("undo")
+    web.run(2)
+    web.edit(**pools(NEW, back=3))
+    web.scenario(failures=())
+    web.run(45)
+    assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+def test_renamed_pool_is_resumed() -> None:
+    """The pause of a pool does not come back from its former name, which its VMs still have."""
+    web = RunningFleet(**pools(blue=1), update=quick())
+    web.command("pause")
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(**pools(front=1))
+    web.one_pass()
+    web.command("resume", "front")
+    web.run(2)
+    web.scenario(failures=())
+    web.edit(**pools(NEW, front=1))
+    web.run(30)
+    assert web.images == {NEW: 1}
+
+
 def test_resized_vm_is_tagged_first() -> None:
     """A VM of an unlisted size stays in a renamed and edited pool that grows, and that is too large to be tagged in one pass."""
     count = MAX_TAGS_PER_PASS + 1
