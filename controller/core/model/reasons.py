@@ -258,6 +258,8 @@ SELF_ENDING = frozenset({Prevented.OPEN_SERIAL, Prevented.BUSY})
 OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 """Obstacles that last while many VMs of the fleet, or of a zone, do not serve."""
 
+_PACING = frozenset({Prevented.PER_HOUR, Prevented.WINDOW})
+
 
 @dataclass(frozen=True, slots=True)
 class Blocked:
@@ -275,6 +277,16 @@ class Blocked:
     optional: bool = False
     stalls: bool = False
     passes: bool = False
+
+    @property
+    def paces_migration(self) -> bool:
+        """Whether the next old VM of a migration waits for its time. That neither holds up nor frees other work."""
+        return self.instance is None and self.reason in _PACING
+
+    @property
+    def stops_creation(self) -> bool:
+        """Whether this can be why a VM is not created: it is about no existing one."""
+        return self.instance is None and not self.paces_migration
 
     @property
     def message(self) -> str:

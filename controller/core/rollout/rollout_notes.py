@@ -456,7 +456,7 @@ def _waiting(found: PoolRollout, own: Sequence[Disruption], draft: PlanDraft) ->
         )
     )
     uncreated = next(
-        (one for one in draft.blocked if one.instance is None and not one.optional), None
+        (one for one in draft.blocked if one.stops_creation and not one.optional), None
     )
     if uncreated and (not waiting or waiting[0][1].reason in {Prevented.AVAILABILITY, *_ORDINARY}):
         return replace(found, waits=uncreated.detail, until=uncreated.until)

@@ -332,14 +332,15 @@ def _is_explained(plan: Plan) -> bool:
 
 def next_attempts(plan: Plan) -> set[datetime | None]:
     """Return the next attempts at creations that Azure has refused. They end no wait: there is always another one."""
-    uncreated = (blocked for blocked in plan.blocked if blocked.instance is None)
+    uncreated = (blocked for blocked in plan.blocked if blocked.stops_creation)
     retries = {blocked.until for blocked in uncreated if blocked.reason not in _POSTPONED}
     return retries | {wait.until for wait in _waits(plan) if wait.reason in _FOR_PLACES}
 
 
 def _ends(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> Iterator[datetime]:
     """Yield the times before which the fleet may go on by itself."""
-    ends = {*plan.continues_at, *(blocked.until for blocked in plan.obstacles)}
+    ends = {blocked.until for blocked in plan.obstacles if not blocked.paces_migration}
+    ends.update(plan.continues_at)
     # For a stopped VM that a rollout leaves out, the plan does not show when repair starts it.
     # It starts none that a person has a request for.
     requested = {work.instance for work in plan.disruptions if work.reason is Reason.ASKED}
@@ -423,7 +424,7 @@ def _cause_and_advice(context: PlanningContext, missing: Member) -> tuple[str, s
 
 def _refusal(plan: Plan) -> Blocked | None:
     """Return the first reason why a VM is not created."""
-    return next((blocked for blocked in plan.obstacles if blocked.instance is None), None)
+    return next((blocked for blocked in plan.obstacles if blocked.stops_creation), None)
 
 
 def _with_name(wait: Blocked) -> str:

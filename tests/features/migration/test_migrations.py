@@ -12,7 +12,7 @@ from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.plan import observe_context
 from providers.simulated.world.scenario import PoolFault, PoolProblem
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet
-from tests.harness.running_fleet import NEW, pools, quick
+from tests.harness.running_fleet import NEW, pools, quick, template
 
 pytestmark = pytest.mark.slow
 
@@ -191,6 +191,18 @@ def test_windows_and_pace() -> None:
     fleet.edit(migration="Back")
     fleet.converge(15)
     assert len(fleet.old_serving) == 3
+
+
+def test_pace_is_no_refused_creation() -> None:
+    """A rollout whose step has served long enough just when the next old VM may go is not stalled until then."""
+    update = {"perHour": 2, "steps": [{"members": 1, "bakeMinutes": 23}]}
+    fleet = MigratingFleet(6, replicas=2, update=update)
+    fleet.until(lambda: len(fleet.serving) == 2 and fleet.waits == {"PerHour"})
+    fleet.region.clock.advance(60 - fleet.region.clock.now.second)
+    fleet.edit(template=template(NEW))
+    fleet.run(20)
+    assert fleet.plan.rollouts[0].until == fleet.plan.blocked[0].until
+    assert fleet.stalled is None
 
 
 def test_lost_record_keeps_the_floor() -> None:
