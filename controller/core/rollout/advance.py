@@ -31,7 +31,6 @@ from controller.core.rollout.progress import (
     State,
     format_progress,
     key_of_pool,
-    read_progress,
 )
 from controller.core.rollout.wave_turn import as_untried, can_try, decide, lacks_turn
 from controller.core.rollout.wave_turn import new_tag_value as wave_value
@@ -128,10 +127,10 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
 
     It keeps those of pools that the spec no longer has while their VMs exist, and unfinished ones whose ``update`` a merge may have lost.
     """
-    fleet, stored = context.fleet, read_progress(context.observed)
+    fleet, stored = context.fleet, edits.on_record(context)
     found = {one.key: one for one in entries}
     found |= {
-        former: replace(found[heir], key=former)
+        former: replace(found[heir], key=former, is_copy=True)
         for former, heir in _renames(context, stored)
         if heir in found
     }
@@ -149,15 +148,17 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         unfinished = {State.ROLLING, State.ROLLED_BACK}
         kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
-    others = (one for key, one in stored.items() if key in kept - found.keys())
+    others = (one for key, one in stored.items() if key in kept - found.keys() and not one.is_copy)
     return format_progress((*found.values(), *others))
 
 
 def _renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:
     """Yield the former and the new key of each renamed pool whose VMs do not have their new tags yet.
 
-    A further edit can send these VMs to a pool that needs their entry, so the former name keeps a copy of it.
+    A further edit can send these VMs to a pool that needs their entry, so the former name keeps a copy of it. Slots cannot move.
     """
+    if context.fleet.identity:
+        return
     pools = {pool.name: pool for pool in context.fleet.pools}
     joined: defaultdict[str, set[str | None]] = defaultdict(set)
     for vm in (vm for vm in context.observed.managed if (vm.pool or "") not in pools):

@@ -48,7 +48,7 @@ def _former_entries(context: PlanningContext, pool_name: str | None) -> list[Pro
     if pool_name is not None and key_of_pool(pool_name) in stored:
         return []
     keys = {key_of_pool(vm.pool or "") for vm in advance.in_removed_pools(context, stored)}
-    return [entry for key, entry in stored.items() if key in keys]
+    return [entry for key, entry in stored.items() if key in keys and not entry.is_copy]
 
 
 def pools_for(context: PlanningContext, command: Command, pool_name: str | None = None) -> set[str]:

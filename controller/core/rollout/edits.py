@@ -33,11 +33,18 @@ def after_edits(context: PlanningContext) -> Mapping[str, Progress]:
     """
     if not context.fleet.update.rolling:
         return {}
-    known = read_progress(context.observed)
+    known = on_record(context)
     return {
         pool.name: _for_adopted(context, pool, _after_edit(context, pool, known), known)
         for pool in context.fleet.pools
     }
+
+
+def on_record(context: PlanningContext) -> dict[str, Progress]:
+    """Return the stored entries. A pool that gets the former name of another one does not own the copy under that name."""
+    in_spec = {key_of_pool(pool.name) for pool in context.fleet.pools}
+    stored = read_progress(context.observed).items()
+    return {key: entry for key, entry in stored if not (entry.is_copy and key in in_spec)}
 
 
 def _for_adopted(
@@ -312,7 +319,7 @@ def _of_former_name(
         vm.pool == pool.name and created_from(pool.template, vm.fingerprint) for vm in own
     )
     found = next(iter(unedited or (former if is_same_kind and not is_settled else ())), None)
-    return replace(found, key=key_of_pool(pool.name)) if found else None
+    return replace(found, key=key_of_pool(pool.name), is_copy=False) if found else None
 
 
 def _origin(document: Document) -> str:

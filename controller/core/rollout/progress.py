@@ -44,6 +44,7 @@ _FIELDS = {
     "k": r"\d{1,8}-\d{1,8}(?:,\d{1,8}-\d{1,8})*",
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
+    "c": "",
     "d": "",
     "t": "",
     "n": "",
@@ -108,6 +109,7 @@ class Progress:
         is_pause_assumed: Nobody is known to have asked for the pause: a request may have been lost with the tags.
         baseline: Identifies the template that adopted VMs are taken to have; empty if none takes part.
         skipped: The serial numbers of VMs that still have a size which a finished rollout had to leave, and of VMs that are gone.
+        is_copy: It repeats the entry of a renamed pool under the former name, which VMs still have.
         waits: Why it may not begin before other fleets are done. This is not stored.
     """
 
@@ -136,6 +138,7 @@ class Progress:
     skipped: tuple[range, ...] = ()
     is_good_admitted: bool = False
     was_good_untried: bool = False
+    is_copy: bool = False
 
     @property
     def text(self) -> str:
@@ -160,6 +163,7 @@ class Progress:
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
         flags += ";d" * self.is_good_admitted + ";t" * self.was_good_untried
+        flags += ";c" * self.is_copy
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     def as_idle(self, *, is_new: bool) -> Progress:
@@ -169,8 +173,8 @@ class Progress:
         return replace(idle, edit=self.edit, baseline=self.baseline, image=image)
 
     def is_copy_of(self, other: Progress) -> bool:
-        """Whether the entry of another pool says the same."""
-        return self.key != other.key and replace(self, key=other.key).text == other.text
+        """Whether the entry repeats that of another pool."""
+        return self.text == replace(other, key=self.key, is_copy=True).text
 
     def has_skipped(self, serial: int) -> bool:
         """Whether a finished rollout had to leave the size of the VM with this serial number."""
@@ -261,6 +265,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         good_image=more.get("w", ""),
         is_good_admitted="d" in more,
         was_good_untried="t" in more,
+        is_copy="c" in more,
         is_new="n" in more,
         is_undone="u" in more,
         is_followed="i" in more,

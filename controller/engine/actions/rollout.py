@@ -17,7 +17,6 @@ from controller.core.rollout.progress import (
     Progress,
     State,
     format_progress,
-    key_of_pool,
     parse_progress,
     read_progress,
 )
@@ -189,19 +188,13 @@ def _outcome(before: PlanningContext, action: Command, pool: str | None) -> list
 def differs_from_record(context: PlanningContext) -> bool:
     """Whether the fleet was last reconciled with other templates or pools than this spec has."""
     own = parse_progress(advance.tag_value(context, advance.advance(context).values()))
-    stored = _targets(context, read_progress(context.observed))
-    return not stored.items() <= _targets(context, own).items()
+    stored = _targets(read_progress(context.observed))
+    return not stored.items() <= _targets(own).items()
 
 
-def _targets(context: PlanningContext, entries: Mapping[str, Progress]) -> dict[str, str]:
+def _targets(entries: Mapping[str, Progress]) -> dict[str, str]:
     """Return the target of each pool, without the copy that a renamed one has under its former name."""
-    keys = {key_of_pool(pool.name) for pool in context.fleet.pools}
-    heirs = [one for key, one in entries.items() if key in keys]
-    return {
-        key: one.target
-        for key, one in entries.items()
-        if key in keys or not any(map(one.is_copy_of, heirs))
-    }
+    return {key: one.target for key, one in entries.items() if not one.is_copy}
 
 
 def daemon_with_other_template(context: PlanningContext) -> str:
@@ -215,6 +208,6 @@ def daemon_with_other_template(context: PlanningContext) -> str:
         or record.spec == manager.spec_of(context.fleet)
     ):
         return ""
-    stored = _targets(context, read_progress(context.observed))
+    stored = _targets(read_progress(context.observed))
     own = {one.key: one.target for one in advance.advance(context).values()}
     return record.host if stored and stored != own else ""

@@ -39,7 +39,7 @@ _BATCH_IN_PROGRESS = "a batch deletion is in progress, and updating the scale se
 _UPDATES = frozenset({Verb.MARK, Verb.RESERVE, Verb.APPROVE, Verb.SETTLE})
 """Actions that update the tags of an existing scale set."""
 _ENDED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
-_COUNT_NOT_RECORDED = "it waits until the scale set has recorded the new number of VMs"
+_COUNT_NOT_RECORDED = "it waits until the tags of the scale set are updated"
 _NOT_RECORDED = "it gets its tags after those of the scale set are updated"
 _NOT_READY = "the scale set is not ready yet; the next pass continues"
 _ENDS_THE_PASS = (Conflict, OutcomeUnknown, *PASS_ENDING_ERRORS)

@@ -247,8 +247,14 @@ def test_one_pool_is_paused(shell: Shell) -> None:
     assert [one["state"] == "Paused" for one in fleet.status()["pools"]] == [False, True]
 
 
-@pytest.mark.parametrize("renamed", [{"b": 2}, {"b": 1, "c": 1}], ids=["one", "split"])
-def test_command_follows_rename(shell: Shell, renamed: dict[str, int]) -> None:
+@pytest.mark.parametrize(
+    ("before", "renamed"),
+    [({"a": 2}, {"b": 2}), ({"a": 2}, {"b": 1, "c": 1}), ({"a": 1, "c": 1}, {"b": 1, "c": 1})],
+    ids=["one", "split", "twin"],
+)
+def test_command_follows_rename(
+    shell: Shell, before: dict[str, int], renamed: dict[str, int]
+) -> None:
     """Commands accept a spec with a renamed pool after one pass with it, and not before."""
     text = (shell.folder / shell.spec(replicas=1)).read_text(encoding="utf-8")
     head, _, pool = text.replace("  replicas: 1\n", "").partition("  sizes:")
@@ -260,7 +266,7 @@ def test_command_follows_rename(shell: Shell, renamed: dict[str, int]) -> None:
         )
         shell.write(PATH, f"{head}  update: {{}}\n  pools:\n{''.join(pools)}")
 
-    write({"a": 2})
+    write(before)
     assert RunningFleet(shell).reconcile().code == 0
     write(renamed)
     assert shell.run("rollout", "restart", "web").code == 1

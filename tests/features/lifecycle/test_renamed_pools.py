@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
+from controller.core.rollout.progress import State, parse_progress
 from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
 from providers.operations import TagChange
 from providers.simulated.world.scenario import (
@@ -96,18 +97,33 @@ def test_interrupted_rename_starts_no_rollout() -> None:
     assert web.names("create", "delete") == []
 
 
-def test_second_rename_keeps_undo() -> None:
-    """A rollout that is undone before the VMs have the tags of their renamed pool stays undone after another rename."""
-    web = RunningFleet(**pools(blue=3), update=quick())
-    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
-    web.edit(**pools(NEW, front=3))
+def test_former_name_is_used_again() -> None:
+    """A new pool with the former name of a paused one gets its own image."""
+    web = RunningFleet(**pools(blue=2), update=quick())
+    web.command("pause")
+    web.edit(**pools(front=2))
     web.one_pass()
+    web.edit(pools=[*pools(front=2)["pools"], *pools(NEW, blue=4)["pools"]])
+    web.run(10)
+    assert web.images[NEW] == 4
+
+
+def test_former_name_keeps_no_failure() -> None:
+    """The rollback of a renamed pool is forgotten when it is merged into another, although a locked VM has the first name."""
+    other = pools(other=1)["pools"]
+    web = RunningFleet(**pools(blue=2, other=1), update=quick())
+    web.missing = 2  # The harness counts the locked VM under its former name.
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.edit(**pools(front=2, other=1))
+    web.run(3)
+    web.edit(pools=[*pools(NEW, front=2)["pools"], *other])
+    web.run(1)
     web.command("undo")
-    web.run(2)
-    web.edit(**pools(NEW, back=3))
-    web.scenario(failures=())
-    web.run(45)
-    assert web.serving == {vm(1), vm(2), vm(3)}
+    web.run(20)
+    web.edit(**pools(other=3))
+    web.run(40)
+    entries = parse_progress(tag_values.joined(web.tags, tags.ROLLOUT))
+    assert {entry.state for entry in entries.values()} == {State.IDLE}
 
 
 def test_renamed_pool_is_resumed() -> None:

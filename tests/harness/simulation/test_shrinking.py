@@ -93,7 +93,7 @@ def test_passing_options_are_not_shrunk() -> None:
 
 
 def test_invalid_features_end_their_run() -> None:
-    """Options with which no spec is valid are no smaller case of a violation, and their run ends."""
+    """A run whose options allow no valid spec ends with an error."""
     options = replace(draw(7, plain=True), traits=Traits(update={"maxSurge": -1}))
     assert broken_by(options).what == "RuntimeError"
 
