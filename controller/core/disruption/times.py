@@ -234,6 +234,10 @@ def closing_after(
                 serial,
                 stored[serial] or (tag_values.next_minute(context.now) if is_cancelled else None),
             )
+    if drains and drains.keys() - map(key_of, context.observed.owned):
+        # A VM without its tags keeps the record of its drain, and needs this entry too when it gets them back.
+        owned = set(map(number_of, context.observed.owned))
+        yield from (entry for entry in stored.items() if entry[0] not in owned)
 
 
 def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:

@@ -14,6 +14,7 @@ from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
 from providers.middleware import Call, Middleware
+from providers.operations import TagChange
 from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
@@ -104,6 +105,19 @@ def test_closing_changes_no_request(
         return [(request.kind, request.name) for request in web.requests], web.stalled
 
     assert outcome(fails_probe=True) == outcome(fails_probe=False)
+
+
+def test_closed_vm_outlasts_its_removed_tags() -> None:
+    """A closed VM whose tags are removed and restored during its drain is not taken for broken."""
+    web = ClosingFleet(update=quick())
+    web.edit(NEW)
+    web.close_first_vm()
+    (name,) = web.disruption_records
+    before = dict(web.region.vm(name).tags)
+    for changes in (dict.fromkeys(before), before):
+        web.by_hand(name, TagChange(changes))
+        web.run(2)
+    assert (set(web.disruption_records), web.plan.not_available) == ({name}, {})
 
 
 def test_closed_vm_gets_grace_after_lost_tags() -> None:
