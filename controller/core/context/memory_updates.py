@@ -68,6 +68,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         set_up=set_up_vms(observed),
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
+        requested_at=_requested_at(memory, observed, now),
         failed_requests=tuple(
             one
             for one in memory.failed_requests
@@ -77,6 +78,16 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         untagged=tuple(one for one in memory.untagged if one[0] in names),
         hook_answers=tuple(one for one in answers if _is_relevant(one.call, records)),
     )
+
+
+def _requested_at(
+    memory: Memory, observed: Observed, now: datetime
+) -> tuple[tuple[str, datetime], ...]:
+    records = records_by_name(observed).items()
+    times = dict(memory.requested_at)
+    times |= {name: record.acted_at for name, record in records if record.acted_at}
+    members = observed.owned if times else ()
+    return tuple((vm.name, min(now, times[vm.name])) for vm in members if vm.name in times)
 
 
 def after_handover(memory: Memory, now: datetime) -> Memory:

@@ -108,7 +108,8 @@ def of_members(context: PlanningContext) -> dict[str, Availability]:
 def is_ordinary_start(context: PlanningContext, member: Member) -> bool:
     """Whether a VM is starting within the progress deadline after its creation or restart."""
     deadline = progress_deadline(context.fleet)
-    is_in_time = any(context.now < start + deadline for start in _starts(context, member))
+    starts = _starts(context, member, context.availability[member.name].source)
+    is_in_time = any(context.now < start + deadline for start in starts)
     return is_in_time and context.availability[member.name].is_starting
 
 
@@ -227,7 +228,7 @@ def _idle_metric(context: PlanningContext, _pool: Pool | None, member: Member) -
     if is_unregistered or _is_warm(context, member):
         return None
     # Values that are too old, and from before the VM had to be among them, say nothing about it.
-    started = max(_starts(context, member), default=context.now)
+    started = max(_starts(context, member, AvailabilitySource.IDLE_METRIC), default=context.now)
     needed_at = must_serve_by(context.fleet, started, unconfirmed.get(member.name, context.now))
     oldest = min(needed_at, context.now - series.max_age)
     is_unheard = all(value.at < oldest for value in series.members.values())
@@ -288,7 +289,7 @@ def _is_warm(context: PlanningContext, member: Member) -> bool:
 
 def _with_times(context: PlanningContext, member: Member, finding: _Finding) -> Availability:
     since = _first_seen(context, member, finding)
-    starts = _starts(context, member)
+    starts = _starts(context, member, finding.source)
     if finding.kind is _Kind.BUSY or member.name in context.memory.seen_starting:
         starts.append(since or context.now)
     deadline = max(starts) + progress_deadline(context.fleet) if starts else None
@@ -312,11 +313,16 @@ def _with_times(context: PlanningContext, member: Member, finding: _Finding) -> 
     return replace(found, state=AvailabilityState.UNKNOWN, overdue_at=overdue_at)
 
 
-def _starts(context: PlanningContext, member: Member) -> list[datetime]:
+def _starts(
+    context: PlanningContext, member: Member, source: AvailabilitySource | None
+) -> list[datetime]:
     """Return when a VM was created, last restarted or changed by Evenkeel, and taken from the warm pool."""
     record = context.disruption_records.get(member.name)
     taken_at = dict(context.memory.scaling.starting).get(member.name)
-    moments = (member.instance.created_at, record.acted_at if record else None, taken_at)
+    moments = [member.instance.created_at, record.acted_at if record else None, taken_at]
+    if source is AvailabilitySource.IDLE_METRIC:
+        # A worker registers again only after its drain is undone, so the record of a restart ends before that.
+        moments.append(dict(context.memory.requested_at).get(member.name))
     return [moment for moment in moments if moment]
 
 

@@ -86,3 +86,17 @@ def test_job_is_kept_until_repair(is_suspended: bool) -> None:
         seen, plan = web.last.observed, replace(web.plan, steps=(step,))
         rejected.append(bool(guard.check(web.fleet, seen, plan, seen.observed_at, web.memory)))
     assert rejected == [True, is_suspended]
+
+
+def test_restarted_worker_gets_time_to_register() -> None:
+    """A restarted worker that the metric lacks is starting until the progress deadline, although its drain was undone before."""
+    web = WorkerFleet(replicas=2, repair={"graceMinutes": 1})
+    web.missing = 1
+    web.skip(60)
+    web.ask(vm(1), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.jobs[vm(1)] = None
+    web.run(8)
+    assert web.plan.not_available[vm(1)].is_starting
+    assert (web.disruption_records, web.stalled) == ({}, None)
+    web.until(lambda: web.stalled == "AvailabilityUnknown", minutes=20)
