@@ -100,7 +100,7 @@ class _Explainer:
         if original in self._selection.restarted:
             return f"it was created only for the restart of {original}"
         if original in self._selection.by_name:
-            return f"it was created to replace {original}, which is kept"
+            return f"it was created to replace {original}, and is no longer needed"
         return f"another VM has taken the place of {original}, for which it was created"
 
     def _why_domain(self, domain: str) -> str:

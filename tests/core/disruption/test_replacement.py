@@ -182,7 +182,10 @@ def test_withdrawn_request() -> None:
     successor = a_member(7, "3", tags={tags.REPLACES: "web-000003"})
     made = plan_with("", (*SIX, successor))
     assert made.victims == ("web-000007",)
-    assert made.deletes[0].victims[0].why == "it was created to replace web-000003, which is kept"
+    assert (
+        made.deletes[0].victims[0].why
+        == "it was created to replace web-000003, and is no longer needed"
+    )
 
 
 def test_caps_and_quota_leave_room() -> None:
