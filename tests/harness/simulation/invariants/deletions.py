@@ -84,14 +84,16 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
     """I9: more than ten VMs and 30 % are deleted for one spec only after an approval.
 
     The additional VMs of an operation are part of its budget. They need none, as long as the VMs that they stood in for stay.
+    If both go, they count once: docs/concepts/protection.md.
     """
     intent = change.intent
     if intent is None or intent.fleet is None:
         return
     plan = truth.world.explicit_by_plan.setdefault(intent.plan, set())
     staying = {vm.name for vm in truth.active_members(change.ref)} - intent.reasons.keys()
-    helpers = {vm.name for vm in truth.members(change.ref) if vm.tags.get(tags.REPLACES) in staying}
     asked = {name for name, why in intent.reasons.items() if why in {"ScaleIn", "Tombstone"}}
+    counted = staying | asked
+    helpers = {vm.name for vm in truth.members(change.ref) if vm.tags.get(tags.REPLACES) in counted}
     plan |= asked if intent.fleet.absent else asked - helpers
     active = len(truth.active_members(change.ref))
     too_many = len(plan) > 10 and len(plan) * 100 > 30 * (active + len(plan))
