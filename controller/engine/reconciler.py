@@ -287,8 +287,6 @@ async def _call_hooks(context: PassContext, fleet: Fleet, report: PassReport) ->
     memory = await save_templates(fleet, services.templates, observed, planned, report.memory)
     if planned.hook_calls and services.hooks is not None:
         answers = await services.hooks.call(fleet, planned.hook_calls)
-        reopening = hook_answers.reopening(fleet, observed, memory)
-        memory = memory_updates.before_cancel(memory, reopening, observed.observed_at)
         memory = hook_answers.remember(memory, answers, observed)
     elif memory.store_error == report.memory.store_error:
         return replace(report, memory=memory)

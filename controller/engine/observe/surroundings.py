@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.context import memory_updates
+from controller.core.context import hook_answers, memory_updates
 from controller.core.disruption import reads
 from controller.core.model.observed import BackendPool
 from providers.errors import Forbidden, NotFound, ProviderError, Rejected
@@ -32,14 +32,13 @@ async def read_backend_pools(
         for pool in ids
     }
     maybe_drained = reads.maybe_drained(fleet, observed)
-    if not (pools or maybe_drained):
+    closed = {*maybe_drained, *hook_answers.reopening(fleet, observed, observation.memory)}
+    if not (pools or closed):
         return observation
     return replace(
         observation,
         observed=replace(observed, backend_pools=pools, maybe_drained=maybe_drained),
-        memory=memory_updates.before_cancel(
-            observation.memory, maybe_drained, observed.observed_at
-        ),
+        memory=memory_updates.before_cancel(observation.memory, closed, observed.observed_at),
     )
 
 

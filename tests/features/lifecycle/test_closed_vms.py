@@ -471,6 +471,22 @@ def test_short_grace_period_awaits_cancel() -> None:
     assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
 
 
+def test_pending_cancel_outlasts_long_pass() -> None:
+    """A VM that a person has drained and cured is not repaired while `Cancel` is pending, however far apart the passes are."""
+    web = ClosingFleet(repair={"graceMinutes": 1})
+    now = web.region.clock.elapsed
+    web.region.add(HealthFault(vm(1), since=now, until=now + 600))
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(20)
+    web.cancel, web.pass_seconds = HookResult.PENDING, 120
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(10)
+    web.cancel = HookResult.DONE
+    web.pass_seconds = 20
+    web.converge()
+    assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
 def test_closed_vm_outlasts_a_deallocation() -> None:
     """A VM that is switched off during its drain, and started an hour later, is not taken for broken before `Cancel`."""
     web = ClosingFleet()
