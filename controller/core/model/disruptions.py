@@ -101,6 +101,7 @@ class PoolRollout:
         expected_end: When it will probably end; None if that is unknown.
         starts_by_itself: It waits for its turn, which comes without a person.
         returns_to_spec: It rolls back a version that the spec skips or no longer follows, and no VM is protected for good.
+        is_full_of_adopted: Adopted VMs have all places that the pool has now.
     """
 
     pool: str
@@ -127,11 +128,12 @@ class PoolRollout:
     expected_end: datetime | None = None
     starts_by_itself: bool = False
     returns_to_spec: bool = False
+    is_full_of_adopted: bool = False
 
     @property
     def is_on_trial(self) -> bool:
         """Whether it is proving, and has a place for that. A migration or a cost limit can leave its pool none."""
-        return self.proving and self.desired > 0
+        return self.proving and self.desired > 0 and not self.is_full_of_adopted
 
     @property
     def is_rolled_back(self) -> bool:

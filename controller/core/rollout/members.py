@@ -123,8 +123,13 @@ def waits_for_migration(context: PlanningContext, pool: Pool, progress: Progress
 
 
 def _needs_no_vm(context: PlanningContext, pool: Pool, progress: Progress, wanted: int) -> bool:
-    is_full = are_all_adopted(context, pool) and len(active(context, pool)) >= wanted
+    is_full = is_full_of_adopted(context, pool, wanted)
     return not wanted or (is_full and not outdated(context, pool, progress))
+
+
+def is_full_of_adopted(context: PlanningContext, pool: Pool, places: int) -> bool:
+    """Whether a pool has only adopted VMs, and at least this many."""
+    return are_all_adopted(context, pool) and len(active(context, pool)) >= places
 
 
 def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequence[Member]:

@@ -319,6 +319,7 @@ def _numbers(context: PlanningContext, pool: Pool, progress: Progress) -> PoolRo
         image_version=progress.good_image if is_rollback else progress.image,
         pause=pause_record.describe(scale_set.tags, progress.key) if scale_set else "",
         returns_to_spec=_returns_to_spec(context, pool, progress),
+        is_full_of_adopted=members.is_full_of_adopted(context, pool, pool.count),
     )
 
 

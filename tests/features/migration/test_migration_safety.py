@@ -17,12 +17,13 @@ from controller.formats.documents.observation import observation_document, read_
 from controller.spec.compile import compile_specs
 from controller.spec.values import Direction
 from controller.spec.yaml.source import SourceFile
-from providers.base import Lock, LockLevel
+from providers.base import Lock, LockLevel, PowerOperation, SingleDelete
 from providers.errors import Forbidden, Transient
 from providers.middleware import Call, Middleware
+from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.fakes.fake_arm import Reply
 from tests.harness.migrating_fleet import AVAILABILITY_SET, GROUP, UNIFORM, MigratingFleet
-from tests.harness.running_fleet import NEW, pools, template
+from tests.harness.running_fleet import NEW, pools, quick, template, vm
 from tests.harness.thorough import THOROUGH
 
 if TYPE_CHECKING:
@@ -65,6 +66,20 @@ def test_old_vm_waits_for_an_adoption() -> None:
     )
     made = plan(spec, seen, planned.memory, seen.observed_at)
     assert (made.migrations, guard.check(spec, seen, made, seen.observed_at)) == ((), ())
+
+
+def test_stopped_adopted_vm_stalls_migration() -> None:
+    """If a migration waits for an adopted VM that is stopped, a rollout without any VM to try is not taken for progress."""
+    fleet = MigratingFleet(replicas=2, update=quick())
+    fleet.until(lambda: fleet.vms)
+    create_by_hand(fleet, "db1", "2", {})
+    fleet.by_hand("db1", PowerOperation.DEALLOCATE)
+    fleet.edit(adopt=["db1"])
+    fleet.by_hand(vm(1), SingleDelete())
+    fleet.run(5)
+    fleet.edit(NEW)
+    fleet.run(60)
+    assert (set(fleet.vms), fleet.stalled) == ({"db1"}, "InstancesStopped")
 
 
 def test_spec_cannot_give_the_consent() -> None:
