@@ -133,7 +133,11 @@ class GroundTruth:
         """
         active = self.active_members(ref)
         roles = roles_of(active, self.tags_of(ref))
-        quarantined = {name for name, role in roles.items() if "@" in role and "?" not in role}
+        quarantined = {
+            name
+            for name, role in roles.items()
+            if ("@" in role and "?" not in role) or role.startswith("quarantined")
+        }
         active = [vm for vm in active if vm.name not in quarantined]
         present = sum(not is_off(one) for one in active)
         return sum(one.life.phase in _SHOWN_RUNNING for one in active), present

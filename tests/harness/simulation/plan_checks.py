@@ -78,6 +78,7 @@ def violations(
             and not report.memory.half_open
             and traits.is_plainly_spread
             and not (fleet and fleet.placement.excluded)
+            and not (fleet and _is_any_protected(seen, fleet))
             and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
@@ -484,6 +485,12 @@ def _scale_in_victims(plan: Plan) -> set[str]:
         if step.reason is Reason.SCALE_IN
         for one in step.victims
     }
+
+
+def _is_any_protected(observed: Observed, fleet: Fleet) -> bool:
+    """Whether ``protection.instances`` holds one of the VMs. That begins before its lock exists."""
+    holds = filter(None, (fleet.holds.get(vm.name) for vm in observed.owned))
+    return any(hold.until is None or hold.until > observed.observed_at for hold in holds)
 
 
 def _is_deletable(observed: Observed, member: Member) -> bool:
