@@ -92,8 +92,11 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
     plan = truth.world.explicit_by_plan.setdefault(intent.plan, set())
     staying = {vm.name for vm in truth.active_members(change.ref)} - intent.reasons.keys()
     asked = {name for name, why in intent.reasons.items() if why in {"ScaleIn", "Tombstone"}}
-    counted = staying | asked
-    helpers = {vm.name for vm in truth.members(change.ref) if vm.tags.get(tags.REPLACES) in counted}
+    originals = {vm.name: vm.tags.get(tags.REPLACES) for vm in truth.members(change.ref)}
+    helpers = {name for name, original in originals.items() if original in staying}
+    # Only one successor shares the place of its original.
+    successors = {originals[name]: name for name in sorted(asked) if originals.get(name) in asked}
+    helpers.update(successors.values())
     plan |= asked if intent.fleet.absent else asked - helpers
     active = len(truth.active_members(change.ref))
     too_many = len(plan) > 10 and len(plan) * 100 > 30 * (active + len(plan))
