@@ -12,6 +12,7 @@ from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import REPLACES
+from controller.core.protection.locks import read_only_lock
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import Health, PowerState, ProvisioningState
 
@@ -252,6 +253,12 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     # A VM that serves nobody is replaced whatever the count is, so the scale-in does not answer for it.
     taken = (vm.instance for vm in observed.owned if vm.name in replaced)
     missing += sum(_counts(vm, now) and not _is_on(vm, now) for vm in taken)
+    # A ReadOnly lock keeps a VM from getting the tag of its renamed pool, in which it has a place.
+    missing += sum(
+        _counts(vm.instance, now)
+        for vm in observed.owned
+        if vm.name in outside and read_only_lock(fleet.ref.instance_id(vm.name), observed.locks)
+    )
     if explicit and left < guard_cost.wanted(fleet, observed, plan) - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
 

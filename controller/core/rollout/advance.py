@@ -148,8 +148,21 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         unfinished = {State.ROLLING, State.ROLLED_BACK}
         kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
-    others = (one for key, one in stored.items() if key in kept - found.keys() and not one.is_copy)
+    others = (
+        replace(one, is_copy=False)
+        for key, one in stored.items()
+        if key in kept - found.keys() and (not one.is_copy or _is_last_record(context, one, stored))
+    )
     return format_progress((*found.values(), *others))
+
+
+def _is_last_record(
+    context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
+) -> bool:
+    """Whether the renamed pool has left the spec too, and VMs with its former name belong to no pool. It may come back."""
+    in_spec = (stored.get(key_of_pool(pool.name)) for pool in context.fleet.pools)
+    is_needed = any(key_of_pool(vm.pool or "") == copy.key for vm in context.by_phase.outside)
+    return is_needed and not any(map(copy.is_copy_of, filter(None, in_spec)))
 
 
 def _renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:

@@ -302,6 +302,8 @@ def _of_former_name(
     own = [member for member in every if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(vm.pool or "") for vm in own if (vm.pool or "") != pool.name)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
+    # Pools that are renamed together can exchange VMs, and a pause must go on protecting these.
+    former.sort(key=lambda entry: entry.pause is None)
     with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
     removed = list(_removed_pools(context, known).values())
     # VMs that have lost their tags will come back with the former name.

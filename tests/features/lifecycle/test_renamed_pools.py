@@ -13,6 +13,7 @@ from controller.core.rollout.progress import State, parse_progress
 from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
 from providers.operations import TagChange
 from providers.simulated.world.scenario import (
+    BadTemplate,
     Call,
     CallFailure,
     CallFault,
@@ -21,7 +22,7 @@ from providers.simulated.world.scenario import (
     CreationOutcome,
 )
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -124,6 +125,65 @@ def test_former_name_keeps_no_failure() -> None:
     web.run(40)
     entries = parse_progress(tag_values.joined(web.tags, tags.ROLLOUT))
     assert {entry.state for entry in entries.values()} == {State.IDLE}
+
+
+def test_second_rename_keeps_undo() -> None:
+    """A rollout that is undone before the VMs have the tags of their renamed pool stays undone after another rename."""
+    web = RunningFleet(**pools(blue=3), update=quick())
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(**pools(NEW, front=3))
+    web.one_pass()
+    web.command("undo")
+    web.run(2)
+    web.edit(**pools(NEW, back=3))
+    web.scenario(failures=())
+    web.run(45)
+    assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+def test_pool_lost_during_rename_keeps_undo() -> None:
+    """A pool that a merge loses before its VMs have its new name is still undone when it is back."""
+    other = pools(other=1)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+    web = RunningFleet(**pools() | {"pools": [*pools(blue=3)["pools"], other]}, update=quick())
+    web.edit(pools=[*pools(NEW, blue=3)["pools"], other])
+    web.one_pass()
+    web.command("undo")
+    web.run(15)
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(pools=[*pools(NEW, front=3)["pools"], other])
+    web.one_pass()
+    web.edit(pools=[other])
+    web.run(2)
+    web.scenario(failures=())
+    web.edit(pools=[*pools(NEW, front=4)["pools"], other])
+    web.run(20)
+    assert web.images == {OLD: 5}
+
+
+def test_twins_renamed_at_once_keep_a_pause() -> None:
+    """If two equal pools are renamed together, the VMs of the paused one are not replaced, whichever pool they join."""
+    web = RunningFleet(**pools(a=2, b=2), update=quick())
+    web.missing = 4  # The harness counts VMs under their former names.
+    paused = {name for name in web.vms if web.region.vm(name).tags[tags.POOL] == "b"}
+    web.command("pause", "b")
+    web.edit(**pools(NEW, a=2, b=2))
+    web.one_pass()
+    web.edit(**pools(NEW, c=2, d=2))
+    web.run(40)
+    assert paused <= web.serving
+
+
+def test_locked_vm_stops_no_rollback() -> None:
+    """A bad image is rolled back in a renamed pool, although a lock keeps one VM from getting the new name."""
+    web = RunningFleet(**pools(blue=2), update=quick(0))
+    web.missing = 2  # The harness counts the locked VM under its former name.
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(**pools(NEW, blue=2))
+    web.until(lambda: web.sent("create"))
+    web.lock(vm(2), LockLevel.READ_ONLY)
+    web.edit(**pools(NEW, front=2))
+    web.run(70)
+    assert web.images == {OLD: 2}
 
 
 def test_renamed_pool_is_resumed() -> None:
