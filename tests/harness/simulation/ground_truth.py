@@ -136,7 +136,8 @@ class GroundTruth:
         quarantined = {
             name
             for name, role in roles.items()
-            if ("@" in role and "?" not in role) or role.startswith("quarantined")
+            if ("@" in role and "?" not in role)
+            or (role.startswith("quarantined") and not role.endswith(";requested"))
         }
         active = [vm for vm in active if vm.name not in quarantined]
         present = sum(not is_off(one) for one in active)

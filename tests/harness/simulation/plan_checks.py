@@ -78,7 +78,7 @@ def violations(
             and not report.memory.half_open
             and traits.is_plainly_spread
             and not (fleet and fleet.placement.excluded)
-            and not (fleet and _is_any_protected(seen, fleet))
+            and not (fleet and part.victims and _is_any_protected(seen, fleet))
             and not _records_decide(seen, part)
             and not _all_serving_are_needed(seen, part, traits)
         ):
