@@ -254,8 +254,9 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     taken = (vm.instance for vm in observed.owned if vm.name in replaced)
     missing += sum(_counts(vm, now) and not _is_on(vm, now) for vm in taken)
     # A ReadOnly lock keeps a VM from getting the tag of its renamed pool, in which it has a place.
+    sizes = {size.name.lower() for size in fleet.pools[0].sizes}
     missing += sum(
-        _counts(vm.instance, now)
+        _counts(vm.instance, now) and vm.instance.size.lower() in sizes
         for vm in observed.owned
         if vm.name in outside and read_only_lock(fleet.ref.instance_id(vm.name), observed.locks)
     )

@@ -302,8 +302,7 @@ def _of_former_name(
     own = [member for member in every if context.pool_of(member) is pool]
     tagged = Counter(key_of_pool(vm.pool or "") for vm in own if (vm.pool or "") != pool.name)
     former = [known[key] for key, _ in tagged.most_common() if key in known]
-    # Pools that are renamed together can exchange VMs, and a pause must go on protecting these.
-    former.sort(key=lambda entry: entry.pause is None)
+    paused = next((entry for entry in former if entry.pause), None)
     with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
     removed = list(_removed_pools(context, known).values())
     # VMs that have lost their tags will come back with the former name.
@@ -321,6 +320,9 @@ def _of_former_name(
         vm.pool == pool.name and created_from(pool.template, vm.fingerprint) for vm in own
     )
     found = next(iter(unedited or (former if is_same_kind and not is_settled else ())), None)
+    # Pools that are renamed together can exchange VMs, and a pause must go on protecting these.
+    if found and paused and not found.pause and found.state is not State.ROLLED_BACK:
+        found = replace(found, pause=paused.pause, is_pause_assumed=paused.is_pause_assumed)
     return replace(found, key=key_of_pool(pool.name), is_copy=False) if found else None
 
 

@@ -173,6 +173,36 @@ def test_twins_renamed_at_once_keep_a_pause() -> None:
     assert paused <= web.serving
 
 
+def test_merged_pause_keeps_undo() -> None:
+    """An undone rollout stays undone if its pool is merged with a smaller, paused one."""
+    web = RunningFleet(**pools(a=4, b=1), update=quick())
+    web.missing = 5  # The harness counts VMs under their former names.
+    web.command("pause", "b")
+    web.edit(**pools(NEW, a=4, b=1))
+    web.one_pass()
+    web.command("undo", "a")
+    web.run(15)
+    web.edit(**pools(NEW, c=5))
+    web.run(10)
+    assert (web.rollout.state, web.images) == ("RolledBack", {OLD: 5})
+
+
+def test_merged_pause_keeps_proven_image() -> None:
+    """A merged pool is rolled back to the image of most of its VMs, not to that of a small, paused pool."""
+    both = [*pools(NEW, a=4)["pools"], *pools(OLD, b=1)["pools"]]
+    web = RunningFleet(**pools() | {"pools": both}, update=quick())
+    web.missing = 5  # The harness counts VMs under their former names.
+    web.region.add(BadTemplate(image="3.0.0"))
+    web.command("pause", "b")
+    web.edit(**pools("3.0.0", a=4, b=1))
+    web.one_pass()
+    web.edit(**pools("3.0.0", c=5))
+    web.run(3)
+    web.command("resume", "c")
+    web.run(90)
+    assert web.images[NEW] >= 4
+
+
 def test_locked_vm_stops_no_rollback() -> None:
     """A bad image is rolled back in a renamed pool, although a lock keeps one VM from getting the new name."""
     web = RunningFleet(**pools(blue=2), update=quick(0))
