@@ -12,9 +12,8 @@ from controller.core.guard import zone_loss as guard_zone_loss
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import REPLACES
-from controller.core.protection.locks import read_only_lock
 from providers.azure_errors import AllocationFailure, allocation_failure
-from providers.base import Health, PowerState, ProvisioningState
+from providers.base import Health, LockLevel, PowerState, ProvisioningState
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -258,10 +257,17 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     missing += sum(
         _counts(vm.instance, now) and vm.instance.size.lower() in sizes
         for vm in observed.owned
-        if vm.name in outside and read_only_lock(fleet.ref.instance_id(vm.name), observed.locks)
+        if vm.name in outside and _is_read_only(observed, fleet.ref.instance_id(vm.name))
     )
     if explicit and left < guard_cost.wanted(fleet, observed, plan) - missing:
         yield f"the fleet would be left with {left} VMs; the spec wants {fleet.count}"
+
+
+def _is_read_only(observed: Observed, resource_id: str) -> bool:
+    """Whether a ReadOnly lock is on a resource or above it."""
+    own = resource_id.strip("/").lower() + "/"
+    scopes = (lock.scope for lock in observed.locks or () if lock.level is LockLevel.READ_ONLY)
+    return any(own.startswith(scope.strip("/").lower() + "/") for scope in scopes)
 
 
 def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -> Iterator[str]:
