@@ -83,6 +83,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
 def _requested_at(
     memory: Memory, observed: Observed, now: datetime
 ) -> tuple[tuple[str, datetime], ...]:
+    """Return when Evenkeel last restarted or changed each managed VM: from its record, or from memory once that has ended."""
     records = records_by_name(observed).items()
     times = dict(memory.requested_at)
     times |= {name: record.acted_at for name, record in records if record.acted_at}

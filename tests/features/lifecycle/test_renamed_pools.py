@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controller.core import guard
 from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tag_values, tags
 from controller.core.rollout.progress import State, parse_progress
@@ -214,6 +215,21 @@ def test_locked_vm_stops_no_rollback() -> None:
     web.edit(**pools(NEW, front=2))
     web.run(70)
     assert web.images == {OLD: 2}
+
+
+def test_guard_ignores_unfit_locked_vm() -> None:
+    """The guard rejects a plan that leaves too few VMs, although a removed pool has left a locked VM of another size."""
+    other = pools(other=1)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+    web = RunningFleet(**pools() | {"pools": [*pools(a=3)["pools"], other]})
+    (left,) = (name for name, found in web.vms.items() if found.tags[tags.POOL] == "other")
+    web.lock(left, LockLevel.READ_ONLY)
+    web.edit(**pools(a=3))
+    web.run(10)
+    wants_three = web.fleet
+    web.edit(**pools(a=2))
+    seen = web.preview()
+    violations = guard.check(wants_three, seen.observed, seen.plan, seen.observed.observed_at)
+    assert "the fleet would be left with 2 VMs; the spec wants 3" in violations
 
 
 def test_renamed_pool_is_resumed() -> None:
