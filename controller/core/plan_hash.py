@@ -26,7 +26,9 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Step
     from providers.base import Extension
 
-_LEFT_OUT = frozenset({"why", "runner_up", "request", "next_vm", "is_temporary", "nat_rules"})
+_LEFT_OUT = frozenset(
+    {"why", "runner_up", "request", "next_vm", "is_temporary", "nat_rules", "former_pool"}
+)
 _OPTIONAL = frozenset(
     {"unmarks", "version", "image_version", "slot", "attached", "subnet", "substitute_for"}
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from functools import partial
 from itertools import chain, count, product, repeat
 from typing import TYPE_CHECKING
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import Source
 from controller.core.gate.kept_promises import being_replaced
 from controller.core.lifecycle import failed_instances
+from controller.core.lifecycle.pool_changes import former_names
 from controller.core.model import serials
 from controller.core.model.reasons import Reason
 from controller.core.model.serials import member_name
@@ -66,7 +68,12 @@ def creations(
         matches = _matches(context, pool, choices.choices, replaced, marked, substitutes)
         for number, choice in enumerate(choices.choices):
             steps.append(_create(context, pool, choice, next(names), matches.get(number)))
-    return steps
+    former = former_names(context)
+    return (
+        [replace(step, former_pool=former.get(step.pool, "")) for step in steps]
+        if former
+        else steps
+    )
 
 
 def _matches(

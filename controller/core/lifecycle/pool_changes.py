@@ -6,6 +6,7 @@ deletion is approved: a merge can remove a pool by mistake, and its VMs may hold
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_records import key_of
@@ -66,6 +67,20 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
         steps.append(Tag(member.name, tags, Reason.POOL_CHANGED, why))
     # A VM of another size finds its pool only while that has no VMs of its own.
     draft.add_steps([*other_size, *with_size][:MAX_TAGS_PER_PASS])
+
+
+def former_names(context: PlanningContext) -> dict[str, str]:
+    """Return the former name of each pool whose VMs still have it.
+
+    A new VM carries that name too. Otherwise the pool would no longer be new, and VMs whose tags cannot be written would not fit it.
+    """
+    members = (*context.by_phase.active, *context.observed.with_role)
+    moves = Counter(
+        (pool.name, vm.pool)
+        for vm in members
+        if vm.owned and vm.pool and (pool := context.pool_of(vm)) and vm.pool != pool.name
+    )
+    return dict(move for move, _ in reversed(moves.most_common()))
 
 
 def remove_members(

@@ -46,6 +46,7 @@ class Create:
     created from those of the spec. ``image_version`` is used in place of ``latest``. ``attached`` are the ids of the disks
     and NICs of its ``slot``, and ``nat_rules`` a digest of the rules that these have joined. ``subnet`` is that of its primary NIC, if not the template's.
     ``substitute_for`` is the VM of a failed zone for which it serves. ``is_temporary``: the VM in ``replaces`` is only restarted, and stays.
+    ``former_pool`` is the name that other VMs of its renamed pool still have.
     """
 
     instance: str
@@ -67,6 +68,7 @@ class Create:
     substitute_for: str = ""
     is_temporary: bool = False
     nat_rules: str = ""
+    former_pool: str = ""
 
     @property
     def predecessor(self) -> str | None:

@@ -140,6 +140,7 @@ def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
         PLACE: "" if step.zone is None and step.fault_domain is None else place,
         REVISION: fleet.revision,
         POOL: pool.name,
+        FORMER_POOL: step.former_pool,
         SLOT: step.slot,
         NAT_RULES: step.nat_rules,
         REPLACES: (step.replaces or "") if step.reason in REPLACEMENTS else "",

@@ -322,3 +322,26 @@ def test_vm_without_owner_displaces_no_member() -> None:
     web.edit(**pools(renamed=1, b=1))
     web.run(5)
     assert web.vms[vm(1)].tags[tags.POOL] == "renamed"
+
+
+@pytest.mark.parametrize("count", [3, 4])
+def test_new_vm_displaces_no_untagged_vm(count: int) -> None:
+    """VMs whose tags cannot be written stay in their renamed pool when a rollout or a scale-out adds a VM with another image."""
+    web = RunningFleet(**pools(blue=3), update=quick())
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=1000),))
+    web.edit(**pools(NEW, front=count))
+    web.run(4)
+    assert web.names("create") == [vm(4)]
+    web.scenario(failures=())
+    web.converge()
+    assert web.images == {NEW: count}
+
+
+def test_locked_vms_stay_in_growing_pool() -> None:
+    """VMs under a ReadOnly lock stay in a pool that is renamed, edited and enlarged at once."""
+    web = RunningFleet(**pools(blue=2))
+    web.lock(vm(1), LockLevel.READ_ONLY)
+    web.lock(vm(2), LockLevel.READ_ONLY)
+    web.edit(**pools(NEW, front=3))
+    web.run(20)
+    assert (web.names("create"), web.plan.approval) == ([vm(3)], None)
