@@ -191,7 +191,7 @@ def new_record(context: PlanningContext, draft: PlanDraft) -> str:
 def _fleet(context: PlanningContext) -> _Fleet:
     observed, live = context.observed, context.by_phase.live
     actual = {}
-    for one in (*observed.managed, *live):
+    for one in (*observed.managed, *live, *context.unclaimed):
         pool = context.pool_of(one)
         name = pool.name if pool else one.pool or ""
         actual[one.name] = in_pool(name, estimate.existing_vm(one, pool))
@@ -203,7 +203,8 @@ def _fleet(context: PlanningContext) -> _Fleet:
     if not recorded:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
-        recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
+        placed = (vm for vm in live if vm.owned and vm.name not in doubles)
+        recorded = Counter(actual[vm.name] for vm in (*placed, *context.unclaimed))
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
@@ -267,6 +268,8 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     apart = Counter(
         fleet.actual[name].pool for name in {*context.lost, *in_shrunk_pools}.difference(names)
     )
+    # A VM without its tags cannot be deleted. It has the vacancy that it has left, or keeps its part if the pool has shrunk.
+    apart += Counter(context.pools[vm.name].name for vm in context.unclaimed) - by_pool(vacant)
     for name, number in apart.items():
         before, taken = _of_pool(recorded, name), _of_pool(kept + vacant, name)
         kept += _first(terms, before - taken, min(number, before.total() - taken.total()))

@@ -335,6 +335,34 @@ def test_warm_vm_takes_no_other_place() -> None:
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
 
 
+def _with_two_sizes(first: int, second: int) -> dict[str, Any]:
+    spec = pools(a=first, b=second)
+    spec["pools"][1]["sizes"] = [OTHER]
+    return spec
+
+
+def test_untagged_surplus_vm_keeps_its_part() -> None:
+    """A VM that has lost its tags keeps its money while its pool wants none, so another pool cannot spend it."""
+    web = PricedFleet(2, **_with_two_sizes(1, 1))
+    web.by_hand(vm(2), TagChange({tags.OWNER: None}))
+    web.edit(**_with_two_sizes(1, 0))
+    web.run(3)
+    web.edit(**_with_two_sizes(2, 1))
+    web.run(5)
+    assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
+
+
+def test_untagged_vm_counts_without_record() -> None:
+    """A VM that loses its tags together with the scale set keeps its money from a pool that the limit keeps small."""
+    web = PricedFleet(2, **_with_two_sizes(1, 1))
+    web.edit(**_with_two_sizes(2, 1))
+    web.run(3)
+    web.by_hand(vm(2), TagChange({tags.OWNER: None}))
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.COST})
+    web.run(5)
+    assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
+
+
 @pytest.mark.parametrize("limit", [2, 3])
 def test_failed_warm_vms_keep_no_money(limit: int) -> None:
     """Warm VMs whose requests have failed are requested again only as far as a lowered limit allows."""
