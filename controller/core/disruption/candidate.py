@@ -45,7 +45,7 @@ class Candidate:
     ``is_scheduled``: it can wait for a window, and for the end of an outage. ``needs_person``: its obstacle does not end
     otherwise. ``serves_again``: it rests, and its drain is undone. ``is_imminent``: Azure is about to evict it.
     ``position``: its rank among the candidates of its reason, if these have an order of their own. ``is_for_zone``: the spec
-    has given up its zone.
+    has given up its zone. ``is_in_grace``: its repair is not due yet.
     """
 
     member: Member
@@ -60,6 +60,7 @@ class Candidate:
     is_imminent: bool = False
     position: int = 0
     is_for_zone: bool = False
+    is_in_grace: bool = False
 
     def hindered(
         self, obstacle: Blocked | None, effect: Effect, *, needs_person: bool = False
@@ -81,11 +82,11 @@ class Candidate:
         return Proposal(self.member, kind, reason, self.why, self.action)
 
     def has_begun(self, record: DisruptionRecord | None) -> bool:
-        """Whether a record is for this work. A replacement continues if only its reason changes."""
+        """Whether a record is for this work. A replacement continues if only its reason changes, unless the VM may still recover."""
         if record is None or record.waits or record.action is not self.action:
             return False
         return record.reason is self.reason or (
-            self.action is Action.REPLACE and record.reason in REPLACEMENTS
+            self.action is Action.REPLACE and record.reason in REPLACEMENTS and not self.is_in_grace
         )
 
 

@@ -178,8 +178,10 @@ def _due(context: PlanningContext, member: Member) -> datetime:
 
 
 def _in_grace(context: PlanningContext, candidate: Candidate, due: datetime) -> Candidate:
+    if context.now >= due:
+        return candidate
     waiting = Blocked(Prevented.GRACE_PERIOD, "it may still recover", until=due)
-    return candidate.hindered(waiting if context.now < due else None, Effect.DELAYS)
+    return replace(candidate, is_in_grace=True).hindered(waiting, Effect.DELAYS)
 
 
 def is_stopped_by_outage(context: PlanningContext) -> bool:

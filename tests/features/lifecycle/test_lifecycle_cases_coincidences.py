@@ -14,7 +14,7 @@ from providers.simulated.world.scenario import (
     CallFault,
     TemplateOutcome,
 )
-from tests.harness.running_fleet import NEW, SIZES, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -167,3 +167,15 @@ def test_failures_count_while_others_are_held() -> None:
     web.hold(vm(1), vm(2))
     web.edit(NEW, replicas=3)
     web.until(lambda: web.rollout.state == "RolledBack", minutes=40)
+
+
+def test_undone_replacement_leaves_grace_period() -> None:
+    """A marked VM that fails its probe for two minutes is not deleted by repair when its rollout is undone."""
+    web = RunningFleet(update=quick(), repair={"graceMinutes": 10, "actions": ["Replace"]})
+    web.edit(NEW)
+    web.until(lambda: web.disruption_records)
+    (marked,) = web.disruption_records
+    web.edit(OLD)
+    web.region.make_unhealthy(marked, seconds=120)
+    web.run(20)
+    assert web.sent("create", "delete") == []
