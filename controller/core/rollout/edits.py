@@ -65,7 +65,7 @@ def _for_adopted(
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
     key, version = key_of_pool(pool.name), versions.version_of(pool)
-    before = inherited(context, pool, known) or _with_joined(context, pool, known)
+    before = inherited(context, pool, known) or known.get(key)
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
         # If no pool is on record, one without VMs may have had the edit of the others.
@@ -79,9 +79,11 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
             idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
-    before = adopted.with_baseline(context, pool, before)
+    before = adopted.with_baseline(context, pool, _with_joined(context, pool, before, known))
     if versions.has_digest(version, before.target):
-        return before
+        # An idle pool replaces nothing, so a merge that brings VMs of other sizes counts as its edit.
+        is_merged = before.state is State.IDLE and before.skipped
+        return _started(context, pool, before, next_edit(known)) if is_merged else before
     started = _started(context, pool, before, next_edit(known))
     passed = len(context.fleet.update.steps) + 1
     if versions.has_digest(version, started.good) and not started.oldest:
@@ -263,15 +265,14 @@ def inherited(
 
 
 def _with_joined(
-    context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
-) -> Progress | None:
-    """Return the record of a pool. If it was empty and is not idle, the record lists joining VMs of other sizes for replacement."""
-    own, version = known.get(key_of_pool(pool.name)), versions.version_of(pool)
-    if own is None or own.state is State.IDLE or not _has_only_joined(context, pool, known):
-        return own
-    removed = _removed_pools(context, known).values()
-    is_renamed = any(versions.has_digest(version, former.target) for former in removed)
-    return own if is_renamed else skipped_sizes.with_joining(context, pool, own)
+    context: PlanningContext, pool: Pool, progress: Progress, known: Mapping[str, Progress]
+) -> Progress:
+    """List VMs of other sizes for replacement, if they join from a pool with another template or other sizes."""
+    removed = _removed_pools(context, known).items()
+    other = {key for key, former in removed if former.target != progress.target}
+    present = members.active(context, pool) if other else ()
+    joining = [vm for vm in present if key_of_pool(vm.pool or "") in other]
+    return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
 
 
 def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> dict[str, Progress]:

@@ -34,17 +34,15 @@ def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
     )
 
 
-def with_joining(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
-    """Add the VMs with an unlisted size that do not have the tag of the pool yet. One that has may have been resized since."""
-    active = members.active(context, pool)
+def with_joining(
+    context: PlanningContext, pool: Pool, progress: Progress, joining: Iterable[Member]
+) -> Progress:
+    """Add those of some VMs whose size is not listed."""
     recorded = (
         vm
-        for vm in (*active, *_set_aside(context, pool))
+        for vm in (*members.active(context, pool), *_set_aside(context, pool))
         if progress.has_skipped(serial_of(vm.name) or 0)
     )
-    joining = [vm for vm in active if (vm.pool or "") != pool.name]
-    if not joining:
-        return progress
     return replace(progress, skipped=_ranges(context, pool, (*joining, *recorded)))
 
 

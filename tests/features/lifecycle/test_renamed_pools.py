@@ -23,7 +23,7 @@ from providers.simulated.world.scenario import (
     CreationOutcome,
 )
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, vm
 
 pytestmark = pytest.mark.slow
 
@@ -345,3 +345,20 @@ def test_locked_vms_stay_in_growing_pool() -> None:
     web.edit(**pools(NEW, front=3))
     web.run(20)
     assert (web.names("create"), web.plan.approval) == ([vm(3)], None)
+
+
+@pytest.mark.parametrize("image", [OLD, NEW], ids=["first-template", "after-rollout"])
+def test_merge_replaces_other_sizes(image: str) -> None:
+    """If two pools are merged under a new name, a rollout replaces the VMs whose size only one of them had."""
+    large = {"sizes": ["Standard_D4s_v5"]}
+    web = RunningFleet(
+        **pools() | {"pools": [*pools(blue=2)["pools"], pools(large=2)["pools"][0] | large]},
+        update=quick(),
+    )
+    web.edit(pools=[*pools(image, blue=2)["pools"], pools(image, large=2)["pools"][0] | large])
+    web.converge()
+    web.forget()
+    unlisted = {name for name, found in web.vms.items() if found.size not in SIZES}
+    web.edit(**pools(image, front=4))
+    web.run(30)
+    assert (set(web.names("delete")), len(web.serving)) == (unlisted, 4)
