@@ -59,6 +59,8 @@ def may_hide_result(context: PlanningContext, member: Member) -> bool:
     is_unhealthy = context.availability[member.name].phase is Phase.UNHEALTHY
     if not (is_unhealthy and record and record.acted_at and to_cancel(context, member)):
         return False
+    if record.stays_drained:
+        return False  # No ``Cancel`` follows the request.
     # The time of the failure starts again until ``Cancel`` is done. One that is new afterwards has another cause, or is not stored.
     failed_at = context.since(member)
     if not record.is_requested or not (record.has_no_traffic or failed_at < context.now):

@@ -294,6 +294,20 @@ def test_end_of_a_persons_drain() -> None:
 
 
 @pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_restart_of_a_closed_vm_ends(go_on: str) -> None:
+    """The restart of a VM that a person keeps drained ends although its hook makes the probe fail, and no repair follows."""
+    web = ClosingFleet(repair={"graceMinutes": 1})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(20)
+    web.ask(vm(1), action=Action.RESTART)
+    getattr(web, go_on)(60)
+    assert web.disruption_records[vm(1)].action is Action.DRAIN
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    getattr(web, go_on)(30)
+    assert web.kinds(vm(1)) == ["drain", "restart", "restore"]
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
 @pytest.mark.parametrize("is_cured", [True, False])
 def test_vm_that_a_person_cures_while_drained(go_on: str, *, is_cured: bool) -> None:
     """An unhealthy VM that a person drains is judged anew after `Cancel`: it stays if it was cured, and is replaced if not."""
