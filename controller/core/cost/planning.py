@@ -203,8 +203,11 @@ def _fleet(context: PlanningContext) -> _Fleet:
     if not recorded:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
-        placed = (vm for vm in live if vm.owned and vm.name not in doubles)
-        recorded = Counter(actual[vm.name] for vm in (*placed, *context.unclaimed))
+        recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
+        # Nothing shows that a VM without its tags was allowed, so it gets a part only within the limits.
+        for member in context.unclaimed:
+            if not terms.excess(with_it := recorded + Counter([actual[member.name]])):
+                recorded = with_it
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))

@@ -363,6 +363,19 @@ def test_untagged_vm_counts_without_record() -> None:
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
 
 
+def test_untagged_leftover_raises_no_limit() -> None:
+    """A VM without its tags that is above a new limit leaves no place behind when a person deletes it."""
+    web = PricedFleet(3)
+    web.by_hand(vm(3), TagChange({tags.OWNER: None}))
+    web.edit(limits=None)
+    web.run(3)
+    web.limit(2)
+    web.run(3)
+    web.lose(vm(3))
+    web.run(10)
+    assert (web.sent("create"), web.waits) == ([], {"CostLimit"})
+
+
 @pytest.mark.parametrize("limit", [2, 3])
 def test_failed_warm_vms_keep_no_money(limit: int) -> None:
     """Warm VMs whose requests have failed are requested again only as far as a lowered limit allows."""
