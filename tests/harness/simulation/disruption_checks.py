@@ -115,6 +115,7 @@ class DisruptionChecker(InvariantChecker):
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
+        workers_scaled_in: The workers that a scale-in has deleted while another zone had more VMs of their pool.
         places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
@@ -146,6 +147,7 @@ class DisruptionChecker(InvariantChecker):
         self.old_vms_taken: set[str] = set()
         self._lost_under_reused_name: set[str] = set()
         self.scaled_in_early: set[str] = set()
+        self.workers_scaled_in: set[str] = set()
         self.places_given_up: Counter[str] = Counter()
         self.drains_begun: dict[str, float] = {}
         self.last_disks: dict[tuple[str, str], str] = {}
@@ -506,6 +508,12 @@ class DisruptionChecker(InvariantChecker):
         is_suspect = vm.name in broken and failing == [vm.zone]
         return is_suspect or zone_is_down(self.world.region.scenario, vm.zone, at.at)
 
+    def _scaling_in(self, fleet: Fleet, moments: Sequence[Moment], name: str) -> None:
+        if any(name not in moment.proven for moment in moments):
+            self.scaled_in_early.add(name)
+        if fleet.scale_in.idle_metric and _has_fuller_zone(fleet, moments[-1], name):
+            self.workers_scaled_in.add(name)
+
     def sending(self, process: Process, change: Change) -> None:
         """Check a change, for each VM that it disrupts."""
         super().sending(process, change)
@@ -531,9 +539,8 @@ class DisruptionChecker(InvariantChecker):
         for invariant, check in features.CHECKS:
             self.world.report_all(invariant, check(self, change, intent.fleet, moments))
         for name, action in _disrupted_by(change).items():
-            is_scale_in = action is Action.REPLACE and intent.reasons[name] == "ScaleIn"
-            if is_scale_in and any(name not in moment.proven for moment in moments):
-                self.scaled_in_early.add(name)
+            if action is Action.REPLACE and intent.reasons[name] == "ScaleIn":
+                self._scaling_in(intent.fleet, moments, name)
             one = self._disruption(process, intent.fleet, name, action, intent.reasons[name])
             if one is not None:
                 self._check(one)
@@ -745,6 +752,15 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     choices = (full for size in range(len(zones) + 1) for full in combinations(zones, size))
     moves = min(count - min(map(may_stay, choices)), max(1, limits_of(fleet, pool).surge))
     return max(0, len(vms[pool.name]) - pool.replicas) + moves
+
+
+def _has_fuller_zone(fleet: Fleet, moment: Moment, name: str) -> bool:
+    if name not in moment.members:
+        return False
+    own = moment.members[name]
+    pool = pool_of(fleet, own)
+    zones = Counter(domain_of(vm) for vm in moment.members.values() if pool_of(fleet, vm) is pool)
+    return zones[domain_of(own)] < max(zones.values())
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

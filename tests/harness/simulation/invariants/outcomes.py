@@ -916,7 +916,8 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     """I39: replacing VMs that work makes no promise about zones worse. ``before`` is a time with the same VMs wanted.
 
     Each lost VM may have moved: its zone has one less, and another one more. If the count falls at the end of an override, so
-    may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md.
+    may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md. The same holds for
+    an idle worker that goes in place of a busy one: docs/concepts/workers.md.
     """
     # A migration is remembered while its first VMs are still being created.
     never_worked = before.members.keys() - it.world.checker.began_to_work.keys()
@@ -924,9 +925,11 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
     early += it.world.checker.places_given_up[it.fleet.ref.name]
     unreplaced = min(early, limits_of(it.fleet, None).missing) if it.world.events.overrides else 0
+    idle = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.workers_scaled_in)
+    idle = idle if it.world.events.overrides else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
-        allowed = 2 * (moved + unreplaced) if promise.startswith("maxSkew") else moved
+        allowed = 2 * (moved + unreplaced + idle) if promise.startswith("maxSkew") else moved
         if excess > max(0, was.get(promise, 0)) + allowed:
             zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
