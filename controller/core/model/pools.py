@@ -217,6 +217,7 @@ class _Assignment:
         for member in free:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
+        self.fill(members, _has_template_and_size)
         self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
@@ -333,6 +334,10 @@ def _counts(member: Member, now: datetime) -> bool:
 
 def _is_active(member: Member, now: datetime) -> bool:
     return classify(member.instance, now) not in {Phase.DELETING, *FAILED_OR_EVICTED}
+
+
+def _has_template_and_size(pool: Pool, member: Member) -> bool:
+    return all(_fit(pool, member))
 
 
 def _has_template(pool: Pool, member: Member) -> bool:

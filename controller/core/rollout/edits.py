@@ -267,11 +267,17 @@ def inherited(
 def _with_joined(
     context: PlanningContext, pool: Pool, progress: Progress, known: Mapping[str, Progress]
 ) -> Progress:
-    """List VMs of other sizes for replacement, if they join from a pool with another template or other sizes."""
-    removed = _removed_pools(context, known).items()
-    other = {key for key, former in removed if former.target != progress.target}
-    present = members.active(context, pool) if other else ()
-    joining = [vm for vm in present if key_of_pool(vm.pool or "") in other]
+    """List joining VMs of other sizes for replacement, if their former pool had another version or was going to replace them."""
+    removed, resting = _removed_pools(context, known), {State.IDLE, State.DONE}
+
+    def is_due(member: Member, former: Progress) -> bool:
+        loses_rollout = progress.state in resting and former.state is not State.IDLE
+        was_outdated = loses_rollout and member in members.outdated(context, pool, former)
+        return former.target != progress.target or was_outdated
+
+    present = members.with_untagged(context, pool) if removed else ()
+    formers = ((vm, removed.get(key_of_pool(vm.pool or ""))) for vm in present)
+    joining = [vm for vm, former in formers if former and is_due(vm, former)]
     return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
 
 

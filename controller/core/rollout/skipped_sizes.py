@@ -11,7 +11,7 @@ from controller.core.rollout import members
 from controller.core.rollout.progress import MAX_COUNTED, State
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
@@ -40,7 +40,7 @@ def with_joining(
     """Add those of some VMs whose size is not listed."""
     recorded = (
         vm
-        for vm in (*members.active(context, pool), *_set_aside(context, pool))
+        for vm in (*members.with_untagged(context, pool), *_set_aside(context, pool))
         if progress.has_skipped(serial_of(vm.name) or 0)
     )
     return replace(progress, skipped=_ranges(context, pool, (*joining, *recorded)))
@@ -49,7 +49,9 @@ def with_joining(
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
     """Forget the VMs that have a listed size by now. A short list alone changes nothing."""
     present = (
-        (*members.active(context, pool), *_set_aside(context, pool)) if progress.skipped else ()
+        (*members.with_untagged(context, pool), *_set_aside(context, pool))
+        if progress.skipped
+        else ()
     )
     recorded = [vm for vm in present if progress.has_skipped(serial_of(vm.name) or 0)]
     if not any(members.has_size(pool, vm) for vm in recorded):
@@ -63,9 +65,21 @@ def _set_aside(context: PlanningContext, pool: Pool) -> list[Member]:
 
 
 def _ranges(context: PlanningContext, pool: Pool, vms: Iterable[Member]) -> tuple[range, ...]:
-    """Return ranges with those of some VMs whose size is not listed, and no other VM of the pool. Numbers are never used again."""
+    """Return ranges with those of some VMs whose size is not listed, and no resized VM of the pool. Numbers are never used again."""
     chosen = {serial_of(vm.name) for vm in vms if not members.has_size(pool, vm)}
-    own = (serial_of(vm.name) for vm in context.observed.managed if context.pool_of(vm) is pool)
-    runs = groupby(sorted(filter(None, own)), key=chosen.__contains__) if chosen else ()
-    found = [list(serials) for is_chosen, serials in runs if is_chosen]
+    if not chosen:
+        return ()
+    own = [
+        vm for vm in (*context.observed.managed, *context.unclaimed) if context.pool_of(vm) is pool
+    ]
+    found = _runs(own, chosen)
+    if len(found) > MAX_COUNTED:
+        # Pools that grew in turns have mixed numbers. A VM with a listed size is not replaced for being in a range.
+        found = _runs([vm for vm in own if not members.has_size(pool, vm)], chosen)
     return tuple(range(serials[0], serials[-1] + 1) for serials in found[:MAX_COUNTED])
+
+
+def _runs(vms: Iterable[Member], chosen: Collection[int | None]) -> list[list[int]]:
+    """Return the chosen serial numbers, in groups that none of the other VMs interrupts."""
+    serials = sorted(filter(None, (serial_of(vm.name) for vm in vms)))
+    return [list(run) for is_chosen, run in groupby(serials, key=chosen.__contains__) if is_chosen]

@@ -10,7 +10,7 @@ import pytest
 from controller.core import guard
 from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tag_values, tags
-from controller.core.rollout.progress import State, parse_progress
+from controller.core.rollout.progress import MAX_COUNTED, State, parse_progress
 from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
 from providers.operations import TagChange
 from providers.simulated.world.scenario import (
@@ -350,15 +350,67 @@ def test_locked_vms_stay_in_growing_pool() -> None:
 @pytest.mark.parametrize("image", [OLD, NEW], ids=["first-template", "after-rollout"])
 def test_merge_replaces_other_sizes(image: str) -> None:
     """If two pools are merged under a new name, a rollout replaces the VMs whose size only one of them had."""
-    large = {"sizes": ["Standard_D4s_v5"]}
-    web = RunningFleet(
-        **pools() | {"pools": [*pools(blue=2)["pools"], pools(large=2)["pools"][0] | large]},
-        update=quick(),
-    )
-    web.edit(pools=[*pools(image, blue=2)["pools"], pools(image, large=2)["pools"][0] | large])
+    web = _small_and_large(2, 2)
+    web.edit(pools=[*pools(image, blue=2)["pools"], _large(image, large=2)])
     web.converge()
     web.forget()
     unlisted = {name for name, found in web.vms.items() if found.size not in SIZES}
     web.edit(**pools(image, front=4))
     web.run(30)
     assert (set(web.names("delete")), len(web.serving)) == (unlisted, 4)
+
+
+def _large(image: str = OLD, **replicas: int) -> dict[str, Any]:
+    return pools(image, **replicas)["pools"][0] | {"sizes": ["Standard_D4s_v5"]}
+
+
+def _small_and_large(small: int, large: int) -> RunningFleet:
+    both = [*pools(blue=small)["pools"], _large(large=large)]
+    return RunningFleet(**pools() | {"pools": both}, update=quick())
+
+
+def test_renamed_pools_exchange_no_vms() -> None:
+    """Two pools that differ only in their sizes keep their own VMs when both are renamed."""
+    web = _small_and_large(3, 3)
+    web.edit(pools=[*pools(front=3)["pools"], _large(back=3)])
+    web.run(20)
+    placed = {(found.tags[tags.POOL], found.size) for found in web.vms.values()}
+    assert placed == {("front", SIZES[0]), ("back", "Standard_D4s_v5")}
+    assert web.sent("create", "delete") == []
+
+
+def test_merge_continues_change_of_size() -> None:
+    """A pool that is merged while it gets the size of the other one gets it for all of its VMs."""
+    web = _small_and_large(3, 3)
+    web.edit(**pools(blue=3, large=3))
+    web.until(lambda: web.sent("delete"))
+    web.edit(**pools(front=6))
+    web.run(40)
+    assert [found.size for found in web.vms.values()] == 6 * SIZES
+
+
+def test_merge_of_pools_with_mixed_numbers() -> None:
+    """A merge replaces all VMs of the dropped size, also if the pools have grown in turns."""
+    web = _small_and_large(1, 1)
+    most = MAX_COUNTED + 1
+    for count in range(2, most + 1):
+        web.edit(pools=[*pools(blue=count)["pools"], _large(large=count)])
+        web.converge()
+    web.edit(**pools(front=2 * most))
+    web.run(60)
+    assert ({found.size for found in web.vms.values()}, len(web.sent("delete"))) == (
+        set(SIZES),
+        most,
+    )
+
+
+def test_merge_waits_for_untagged_vm() -> None:
+    """A VM of the dropped size that has no owner during a merge is replaced when it has one again."""
+    web = _small_and_large(2, 2)
+    owner = web.vms[vm(4)].tags[tags.OWNER]
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.edit(**pools(front=4))
+    web.run(20)
+    web.by_hand(vm(4), TagChange({tags.OWNER: owner}))
+    web.run(30)
+    assert [found.size for found in web.vms.values()] == 4 * SIZES
