@@ -414,3 +414,17 @@ def test_merge_waits_for_untagged_vm() -> None:
     web.by_hand(vm(4), TagChange({tags.OWNER: owner}))
     web.run(30)
     assert [found.size for found in web.vms.values()] == 4 * SIZES
+
+
+def test_removed_pool_outlasts_lost_tags() -> None:
+    """VMs that have no tags while an empty pool takes the place of theirs get its size when their tags are back."""
+    web = _small_and_large(0, 2)
+    before = {name: dict(found.tags) for name, found in web.vms.items()}
+    for name, own in before.items():
+        web.by_hand(name, TagChange(dict.fromkeys(own)))
+    web.edit(**pools(blue=2))
+    web.run(5)
+    for name, own in before.items():
+        web.by_hand(name, TagChange(own))
+    web.run(30)
+    assert [found.size for found in web.vms.values()] == 2 * SIZES
