@@ -527,7 +527,14 @@ def _awaited(
     originals = [member for member in waiting if member.name in successors]
     unplaced = _count(context, (successors[member.name] for member in originals))
     counts = _lasting(context) + _count(context, originals) - unplaced
-    return Awaited(_promises(context), counts, origins, _vacancies(context))
+    unproven = [
+        (*_place(context, member), context.topology.domain_of(successor))
+        for member in context.by_phase.active
+        if (successor := successors.get(member.name)) and successor not in placed_again
+        if context.health[member.name] is Answer.YES
+        if context.health[successor.name] is not Answer.YES
+    ]
+    return Awaited(_promises(context), counts, origins, _vacancies(context), unproven)
 
 
 @once_per_context

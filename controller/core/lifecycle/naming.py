@@ -237,7 +237,7 @@ def _unserved_domains(
     awaited, targets = context.decisions.awaited, {choice.cell.domain for choice in choices}
     if awaited is None:
         return set()
-    breaks = partial(awaited.promises.broken_by_move, awaited.counts, pool.name)
+    breaks = partial(awaited.broken_by_move, pool.name)
     origins = set(awaited.origins_of(pool.name))
     return {origin for origin in origins if all(breaks(origin, target) for target in targets)}
 

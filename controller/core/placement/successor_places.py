@@ -27,13 +27,23 @@ class Awaited:
     """The successors that a fleet waits for.
 
     ``origins`` counts the VMs that they replace, which are among the ``counts`` of the fleet. Of these, the ``vacant`` ones were
-    deleted before this plan.
+    deleted before this plan. ``unproven`` has the pool, origin and target of each earlier successor that may still fail.
     """
 
     promises: Promises
     counts: Counts
     origins: Counts
     vacant: Counts
+    unproven: Sequence[tuple[str, str, str]] = ()
+
+    def broken_by_move(self, pool: str, origin: str, target: str) -> str | None:
+        """Name the promise that a successor weakens, also if the unproven ones fail and their VMs stay; None if there is none."""
+        withdrawn = self.counts
+        for name, home, away in self.unproven:
+            withdrawn = moved(withdrawn, name, away, home)
+        outcomes = (self.counts, withdrawn) if self.unproven else (self.counts,)
+        broken = (self.promises.broken_by_move(counts, pool, origin, target) for counts in outcomes)
+        return next(filter(None, broken), None)
 
     def origins_of(self, pool: str) -> list[str]:
         """Return the domain of each VM of a pool that waits for a successor."""
@@ -42,11 +52,7 @@ class Awaited:
     def origin_for(self, pool: str, target: str) -> str | None:
         """Return the domain of a VM whose successor may be in ``target``; None if there is no such VM."""
         origins = sorted(set(self.origins_of(pool)), key=lambda name: (name != target, name))
-        allowed = (
-            origin
-            for origin in origins
-            if not self.promises.broken_by_move(self.counts, pool, origin, target)
-        )
+        allowed = (origin for origin in origins if not self.broken_by_move(pool, origin, target))
         return next(allowed, None)
 
     def after(self, pool: str, choices: Sequence[PlacementChoice]) -> Awaited:
@@ -127,7 +133,7 @@ def _explained(
     origins = awaited.origins_of(pool)
     if not (origins and closed) or found.reason not in {Prevented.DOMAIN_CAP, Prevented.SPREAD}:
         return found
-    promise = awaited.promises.broken_by_move(awaited.counts, pool, origins[0], closed[0])
+    promise = awaited.broken_by_move(pool, origins[0], closed[0])
     priority = Priority.SPOT if request.pool.spot else Priority.REGULAR
     home = awaited.promises.homes(awaited.counts, pool, origins[0])[0]
     cause = request.offers.first_refusal(request.zone_of(home), priority)

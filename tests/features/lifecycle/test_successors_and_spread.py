@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from providers.base import Health, Priority
+from providers.simulated.world.scenario import BadTemplate, Call, CallFailure, CallFault
 from tests.features.lifecycle.test_promises import THREE_ZONES, Web
 from tests.harness.running_fleet import NEW, pools, quick, vm
 from tests.harness.tangled_fleet import set_health
@@ -116,3 +117,18 @@ def test_withdrawn_successor_takes_no_other_place() -> None:
     web.hold(vm(1))
     web.run(10)
     assert web.zones == {"1": 2, "2": 2, "3": 2}
+
+
+def test_unproven_successor_frees_no_place() -> None:
+    """The last VM of a zone gets no successor elsewhere on account of a new VM there, which has a bad image."""
+    web = Web(placement={"zones": ["1", "3"]}, update=quick(maxSurge=2))
+    (alone,) = (name for name, found in web.vms.items() if found.zone == "3")
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    assert web.zones == {"1": 2, "3": 2}
+    # The new VM has no probe yet when the next successor is placed.
+    web.scenario(failures=(CallFault(Call.OPERATE, CallFailure.TRANSIENT, times=2),))
+    web.ask(alone)
+    web.run(60)
+    assert web.zones == {"1": 2, "3": 1}
