@@ -537,11 +537,12 @@ def _unadmitted(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
         # The hook is not to blame for VMs that are down, and their replacement may bring the majority back.
         down = {name for name, found in plan.not_available.items() if found.is_unavailable}
         are_replaced = set(names) <= down & _in_hand(plan)
-        # So may a change that is under way, or follows a short bake time. Other waits may be for the majority.
+        # So may a change that is under way, or follows a short bake time or trial. Other waits may be for the majority.
         soon = observed.observed_at + PROGRESS_DEADLINE
         is_under_way = is_moving(plan) or any(work.is_in_flight for work in plan.disruptions)
         is_under_way |= any(
-            one.outdated and one.until and one.until <= soon for one in plan.rollouts
+            (one.outdated or one.is_on_trial) and one.until and one.until <= soon
+            for one in plan.rollouts
         )
         stalls = stalls and not (are_replaced or is_under_way)
         words += "; no majority is admitted, so check the hook and the database" * stalls

@@ -25,6 +25,7 @@ from providers.base import (
     SingleDelete,
 )
 from providers.middleware import Middleware
+from providers.simulated.world.scenario import BadTemplate
 from tests.harness.running_fleet import DISRUPTIVE, NEW, OLD, RunningFleet, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 
@@ -259,3 +260,14 @@ def test_next_step_may_bring_the_majority(bake: int) -> None:
     voters.out = web.vms.keys() - {vm(4)}
     web.run(12)
     assert web.stalled == ("NotAdmitted" if bake > 30 else None)
+
+
+def test_trial_may_bring_the_majority() -> None:
+    """The hook is not blamed while the only voter has a bad image, which its rollout is about to take back."""
+    web, voters = group(replicas=1)
+    web.region.add(BadTemplate(image=NEW))
+    voters.out = {vm(2), vm(3)}
+    web.edit(NEW)
+    web.by_hand(vm(1), SingleDelete())
+    web.until(lambda: web.stalled)
+    assert web.stalled == "RolledBack"
