@@ -208,9 +208,21 @@ def _fleet(context: PlanningContext) -> _Fleet:
         for member in context.unclaimed:
             if not terms.excess(with_it := recorded + Counter([actual[member.name]])):
                 recorded = with_it
+    terms = replace(terms, apart=apart + _untagged_without_part(context, actual, recorded))
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
+
+
+def _untagged_without_part(
+    context: PlanningContext, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
+) -> Counter[PoolVm]:
+    """Return the VMs without their tags that the record does not cover. They are billed, but leave no vacancy."""
+    untagged = Counter(actual[vm.name] for vm in context.unclaimed)
+    if not untagged:
+        return untagged
+    placed = (vm for vm in context.by_phase.active if vm.name not in _doubles(context))
+    return untagged - (recorded - Counter(actual[vm.name] for vm in placed))
 
 
 def _just_adopted(

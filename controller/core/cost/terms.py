@@ -25,7 +25,7 @@ _NO_FILE = "no usable price file is set (--prices)"
 
 @dataclass(frozen=True, slots=True)
 class Terms:
-    """Prices and limits. ``apart`` are billed VMs that belong to no pool: those in quarantine."""
+    """Prices and limits. ``apart`` are billed VMs that have no part: those in quarantine, and some without their tags."""
 
     context: PlanningContext
     facts: CostFacts

@@ -335,9 +335,9 @@ def test_warm_vm_takes_no_other_place() -> None:
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
 
 
-def _with_two_sizes(first: int, second: int) -> dict[str, Any]:
+def _with_two_sizes(first: int, second: int, size: str = OTHER) -> dict[str, Any]:
     spec = pools(a=first, b=second)
-    spec["pools"][1]["sizes"] = [OTHER]
+    spec["pools"][1]["sizes"] = [size]
     return spec
 
 
@@ -352,10 +352,11 @@ def test_untagged_surplus_vm_keeps_its_part() -> None:
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
 
 
-def test_untagged_vm_counts_without_record() -> None:
+@pytest.mark.parametrize("size", [OTHER, LARGE], ids=["at-the-limit", "above-it"])
+def test_untagged_vm_counts_without_record(size: str) -> None:
     """A VM that loses its tags together with the scale set keeps its money from a pool that the limit keeps small."""
-    web = PricedFleet(2, **_with_two_sizes(1, 1))
-    web.edit(**_with_two_sizes(2, 1))
+    web = PricedFleet(2, **_with_two_sizes(1, 1, size))
+    web.edit(**_with_two_sizes(2, 1, size))
     web.run(3)
     web.by_hand(vm(2), TagChange({tags.OWNER: None}))
     web.write_tags({name: value for name, value in web.tags.items() if name != tags.COST})
