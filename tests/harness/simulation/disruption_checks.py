@@ -115,7 +115,7 @@ class DisruptionChecker(InvariantChecker):
         seen_unhealthy: Those that did not work at some observation.
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
-        workers_scaled_in: The workers that a scale-in has deleted while another zone had more VMs of their pool.
+        workers_scaled_in: The workers that a scale-in has deleted while all VMs in the fullest zone of their pool were busy.
         places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
@@ -511,8 +511,11 @@ class DisruptionChecker(InvariantChecker):
     def _scaling_in(self, fleet: Fleet, moments: Sequence[Moment], name: str) -> None:
         if any(name not in moment.proven for moment in moments):
             self.scaled_in_early.add(name)
-        if fleet.scale_in.idle_metric and _has_fuller_zone(fleet, moments[-1], name):
-            self.workers_scaled_in.add(name)
+        if fleet.scale_in.idle_metric:
+            fullest = _in_fullest_zones(fleet, moments[-1], name)
+            busy = self.world.workload.busy_before(self.drains_begun.get(name, self.world.now))
+            if fullest and name not in fullest and fullest <= busy:
+                self.workers_scaled_in.add(name)
 
     def sending(self, process: Process, change: Change) -> None:
         """Check a change, for each VM that it disrupts."""
@@ -754,13 +757,14 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     return max(0, len(vms[pool.name]) - pool.replicas) + moves
 
 
-def _has_fuller_zone(fleet: Fleet, moment: Moment, name: str) -> bool:
+def _in_fullest_zones(fleet: Fleet, moment: Moment, name: str) -> set[str]:
+    """Return the VMs in the fullest zones of the pool of this one."""
     if name not in moment.members:
-        return False
-    own = moment.members[name]
-    pool = pool_of(fleet, own)
-    zones = Counter(domain_of(vm) for vm in moment.members.values() if pool_of(fleet, vm) is pool)
-    return zones[domain_of(own)] < max(zones.values())
+        return set()
+    pool = pool_of(fleet, moment.members[name])
+    own = [vm for vm in moment.members.values() if pool_of(fleet, vm) is pool]
+    zones = Counter(map(domain_of, own))
+    return {vm.name for vm in own if zones[domain_of(vm)] == max(zones.values())}
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

@@ -33,13 +33,14 @@ def in_azure_monitor(past_load: int) -> tuple[MetricValue, ...]:
 class Workload:
     """``extra`` is the load of each fleet beyond the usual one, in VMs for each pool. ``busy`` are the VMs with a job.
 
-    No load is published after ``silent_since``.
+    ``not_idle`` has the times at which each VM had a job or no value. No load is published after ``silent_since``.
     """
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.extra: dict[str, int] = {}
         self.busy: set[str] = set()
+        self.not_idle: dict[str, list[float]] = {}
         self.silent_since = inf
 
     @property
@@ -83,7 +84,16 @@ class Workload:
             may_be_busy = name in self.busy or not world.hooks.is_closed(name)
             jobs[name] = int(may_be_busy and world.rng.random() < _BUSY_SHARE)
         self.busy = (self.busy - now.vms.keys()) | {name for name, count in jobs.items() if count}
+        for name in (name for name in now.vms if jobs.get(name) != 0):
+            self.not_idle.setdefault(name, []).append(world.now)
         return jobs
+
+    def busy_before(self, at: float) -> set[str]:
+        """Return the VMs that a pass at this time may not take for idle. It needs two quiet samples, which are a pass apart."""
+        since = at - 2 * (self._world.options.pace + _STEP_SECONDS)
+        return {
+            vm for vm, times in self.not_idle.items() if any(since <= one <= at for one in times)
+        }
 
     def _publish(self, name: str, **fields: object) -> None:
         document = {"time": self._world.region.clock.now.isoformat(), **fields}
