@@ -269,5 +269,8 @@ def test_trial_may_bring_the_majority() -> None:
     voters.out = {vm(2), vm(3)}
     web.edit(NEW)
     web.by_hand(vm(1), SingleDelete())
-    web.until(lambda: web.stalled)
-    assert web.stalled == "RolledBack"
+    stalls = set()
+    for _ in range(25):
+        web.run(1)
+        stalls.add(web.stalled)
+    assert stalls == {None, "RolledBack"}
