@@ -217,7 +217,7 @@ class _Assignment:
         for member in free:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
-        self.fill(members, _has_template_and_size)
+        self.fill(members, self.fits_exactly)
         self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
@@ -257,6 +257,10 @@ class _Assignment:
         sizes = self._sizes[pool.name]
         is_new = self._is_empty(pool, member) or member.instance.size.lower() in sizes
         return _has_template(pool, member) and (_has_size(pool, member) or is_new)
+
+    def fits_exactly(self, pool: Pool, member: Member) -> bool:
+        """Whether a VM has the template, a size and the priority of a pool."""
+        return all(_fit(pool, member)) and self._has_priority(pool, member)
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
@@ -334,10 +338,6 @@ def _counts(member: Member, now: datetime) -> bool:
 
 def _is_active(member: Member, now: datetime) -> bool:
     return classify(member.instance, now) not in {Phase.DELETING, *FAILED_OR_EVICTED}
-
-
-def _has_template_and_size(pool: Pool, member: Member) -> bool:
-    return all(_fit(pool, member))
 
 
 def _has_template(pool: Pool, member: Member) -> bool:

@@ -148,23 +148,14 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         unfinished = {State.ROLLING, State.ROLLED_BACK}
         kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
-    if fleet.update.rolling and _awaits_tags(context, stored):
-        kept |= stored.keys() - {key_of_pool(pool.name) for pool in fleet.pools}
+    if fleet.update.rolling and context.unclaimed:
+        kept |= edits.awaiting_tags(context, stored)
     others = (
         replace(one, is_copy=False)
         for key, one in stored.items()
         if key in kept - found.keys() and (not one.is_copy or _is_last_record(context, one, stored))
     )
     return format_progress((*found.values(), *others))
-
-
-def _awaits_tags(context: PlanningContext, stored: Mapping[str, Progress]) -> bool:
-    """Whether a VM without its tags may come from a removed pool, by its size, and no pool has taken over an entry for it."""
-    pools = context.fleet.pools
-    has_stranger = any(
-        not any(members.has_size(pool, vm) for pool in pools) for vm in context.unclaimed
-    )
-    return has_stranger and not any(edits.inherited(context, pool, stored) for pool in pools)
 
 
 def _is_last_record(

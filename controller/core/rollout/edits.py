@@ -275,7 +275,10 @@ def _with_joined(
         was_outdated = loses_rollout and member in members.outdated(context, pool, former)
         return former.target != progress.target or was_outdated
 
-    present = members.with_untagged(context, pool) if removed else ()
+    # A VM without an owner is assigned to some pool in any case, also if the others of its former pool join none.
+    left_out = {vm.pool for vm in context.by_phase.outside}
+    own = members.with_untagged(context, pool) if removed else ()
+    present = (vm for vm in own if vm.owned or vm.pool not in left_out)
     formers = ((vm, removed.get(key_of_pool(vm.pool or ""))) for vm in present)
     joining = [vm for vm, former in formers if former and is_due(vm, former)]
     return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
@@ -285,6 +288,23 @@ def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> d
     """Return the entries of the pools that the spec no longer has."""
     in_spec = {key_of_pool(pool.name) for pool in context.fleet.pools}
     return {key: entry for key, entry in known.items() if key not in in_spec}
+
+
+def awaiting_tags(context: PlanningContext, known: Mapping[str, Progress]) -> set[str]:
+    """Return the keys of removed pools whose VMs may come back with their tags, unless a pool takes over an entry now."""
+    pools = context.fleet.pools
+    if any(inherited(context, pool, known) for pool in pools):
+        return set()
+
+    def may_be_from(member: Member, entry: Progress) -> bool:
+        if member.pool:
+            return key_of_pool(member.pool) == entry.key
+        version = versions.find_version(context.observed.versions, entry.target)
+        fits_spec = any(members.has_size(pool, member) for pool in pools)
+        return not fits_spec and (version is None or members.has_size(version, member))
+
+    removed = _removed_pools(context, known).items()
+    return {key for key, entry in removed for vm in context.unclaimed if may_be_from(vm, entry)}
 
 
 def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:

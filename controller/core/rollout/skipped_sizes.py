@@ -28,7 +28,7 @@ def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
         for vm in _set_aside(context, pool)
         if is_edit or ending.has_skipped(serial_of(vm.name) or 0)
     )
-    skipped = _ranges(context, pool, (*members.outdated(context, pool, ending), *aside))
+    skipped = _ranges(context, pool, (*members.outdated(context, pool, ending), *aside), State.DONE)
     return replace(
         ending, state=State.DONE, failed=0, counted=(), is_new=False, steps="", skipped=skipped
     )
@@ -43,7 +43,7 @@ def with_joining(
         for vm in (*members.with_untagged(context, pool), *_set_aside(context, pool))
         if progress.has_skipped(serial_of(vm.name) or 0)
     )
-    return replace(progress, skipped=_ranges(context, pool, (*joining, *recorded)))
+    return replace(progress, skipped=_ranges(context, pool, (*joining, *recorded), progress.state))
 
 
 def without_resized(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
@@ -56,7 +56,7 @@ def without_resized(context: PlanningContext, pool: Pool, progress: Progress) ->
     recorded = [vm for vm in present if progress.has_skipped(serial_of(vm.name) or 0)]
     if not any(members.has_size(pool, vm) for vm in recorded):
         return progress
-    return replace(progress, skipped=_ranges(context, pool, recorded))
+    return replace(progress, skipped=_ranges(context, pool, recorded, progress.state))
 
 
 def _set_aside(context: PlanningContext, pool: Pool) -> list[Member]:
@@ -64,7 +64,9 @@ def _set_aside(context: PlanningContext, pool: Pool) -> list[Member]:
     return [vm for vm in context.observed.with_role if context.pool_of(vm) is pool]
 
 
-def _ranges(context: PlanningContext, pool: Pool, vms: Iterable[Member]) -> tuple[range, ...]:
+def _ranges(
+    context: PlanningContext, pool: Pool, vms: Iterable[Member], state: State
+) -> tuple[range, ...]:
     """Return ranges with those of some VMs whose size is not listed, and no resized VM of the pool. Numbers are never used again."""
     chosen = {serial_of(vm.name) for vm in vms if not members.has_size(pool, vm)}
     if not chosen:
@@ -73,8 +75,8 @@ def _ranges(context: PlanningContext, pool: Pool, vms: Iterable[Member]) -> tupl
         vm for vm in (*context.observed.managed, *context.unclaimed) if context.pool_of(vm) is pool
     ]
     found = _runs(own, chosen)
-    if len(found) > MAX_COUNTED:
-        # Pools that grew in turns have mixed numbers. A VM with a listed size is not replaced for being in a range.
+    if len(found) > MAX_COUNTED and state is not State.DONE:
+        # Pools that grew in turns have mixed numbers. Until the rollout ends, ranges may include VMs with a listed size.
         found = _runs([vm for vm in own if not members.has_size(pool, vm)], chosen)
     return tuple(range(serials[0], serials[-1] + 1) for serials in found[:MAX_COUNTED])
 

@@ -389,19 +389,22 @@ def test_merge_continues_change_of_size() -> None:
     assert [found.size for found in web.vms.values()] == 6 * SIZES
 
 
-def test_merge_of_pools_with_mixed_numbers() -> None:
-    """A merge replaces all VMs of the dropped size, also if the pools have grown in turns."""
+def _grown_in_turns() -> RunningFleet:
+    """Return two pools whose serial numbers alternate more often than a record has ranges."""
     web = _small_and_large(1, 1)
-    most = MAX_COUNTED + 1
-    for count in range(2, most + 1):
+    for count in range(2, MAX_COUNTED + 2):
         web.edit(pools=[*pools(blue=count)["pools"], _large(large=count)])
         web.converge()
-    web.edit(**pools(front=2 * most))
+    return web
+
+
+def test_merge_of_pools_with_mixed_numbers() -> None:
+    """A merge replaces all VMs of the dropped size, also if the pools have grown in turns."""
+    web = _grown_in_turns()
+    unlisted = {name for name, found in web.vms.items() if found.size not in SIZES}
+    web.edit(**pools(front=len(web.vms)))
     web.run(60)
-    assert ({found.size for found in web.vms.values()}, len(web.sent("delete"))) == (
-        set(SIZES),
-        most,
-    )
+    assert set(web.names("delete")) == unlisted
 
 
 def test_merge_waits_for_untagged_vm() -> None:
@@ -428,3 +431,47 @@ def test_removed_pool_outlasts_lost_tags() -> None:
         web.by_hand(name, TagChange(own))
     web.run(30)
     assert [found.size for found in web.vms.values()] == 2 * SIZES
+
+
+def test_spot_pool_keeps_its_vms() -> None:
+    """A Regular pool that is renamed and gets another size sends no VMs to the renamed Spot pool with its former size."""
+    base, cheap, back = pools(base=2, cheap=2, back=2)["pools"]
+    web = RunningFleet(**pools() | {"pools": [base, cheap | {"spot": {}}]})
+    web.edit(pools=[_large(front=2), back | {"spot": {}}])
+    web.run(3)
+    placed = {(found.tags[tags.POOL], found.priority) for found in web.vms.values()}
+    assert placed == {("front", Priority.REGULAR), ("back", Priority.SPOT)}
+
+
+def test_untagged_vm_keeps_no_foreign_entry() -> None:
+    """A resized VM without its tags does not make a later pool inherit the pause and the template of a removed one."""
+    web = _small_and_large(2, 0)
+    web.command("pause", "large")
+    web.region.world.store(replace(web.region.vm(vm(1)), size="Standard_D8s_v5"))
+    web.by_hand(vm(1), TagChange({tags.OWNER: None}))
+    web.edit(**pools(blue=2))
+    web.run(10)
+    web.edit(pools=[*pools(blue=2)["pools"], *pools(NEW, api=2)["pools"]])
+    web.run(10)
+    assert (web.images[NEW], web.plan.rollouts[1].state) == (2, "Idle")
+
+
+def test_removed_pool_starts_no_rollout() -> None:
+    """A VM without an owner starts no rollout in another pool while its own waits for the approval of its removal."""
+    web = _small_and_large(2, 2)
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.edit(**pools(blue=2))
+    web.run(10)
+    assert web.states == {"Idle"}
+
+
+def test_merge_leaves_later_resized_vm() -> None:
+    """A VM that a person resizes after a merge stays, although held VMs with numbers on both sides are still due."""
+    web = _grown_in_turns()
+    web.hold(*(name for name, found in web.vms.items() if found.size not in SIZES))
+    web.edit(**pools(front=len(web.vms)))
+    web.settle("Done")
+    resized = sorted(name for name, found in web.vms.items() if found.size in SIZES)[4]
+    web.region.world.store(replace(web.region.vm(resized), size="Standard_D8s_v5"))
+    web.run(15)
+    assert web.sent("delete") == []
