@@ -72,6 +72,7 @@ def tag_members(context: PlanningContext, draft: PlanDraft) -> None:
 def former_names(context: PlanningContext) -> dict[str, str]:
     """Return the former name of each pool whose VMs still have it.
 
+    After a merge, it is the name that most of them have.
     A new VM carries that name too. Otherwise the pool would no longer be new, and VMs whose tags cannot be written would not fit it.
     """
     members = (*context.by_phase.active, *context.observed.with_role)

@@ -37,7 +37,7 @@ def as_done(context: PlanningContext, pool: Pool, ending: Progress) -> Progress:
 def with_joining(
     context: PlanningContext, pool: Pool, progress: Progress, joining: Iterable[Member]
 ) -> Progress:
-    """Add those of some VMs whose size is not listed."""
+    """List the ``joining`` VMs for replacement if the pool does not have their size."""
     recorded = (
         vm
         for vm in (*members.with_untagged(context, pool), *_set_aside(context, pool))
