@@ -106,12 +106,17 @@ class _Explainer:
     def _why_domain(self, domain: str) -> str:
         """Compare the domain of the victim with the others."""
         topology, layout = self._selection.topology, self._selection.layout
+        if fuller := self._fuller_than(domain):
+            return f"{topology.name(fuller)} is fuller, but none of its VMs can be deleted"
+        comparison = DomainComparison(topology, layout, self._selection.pool.name)
+        return comparison.most(self._members, domain)
+
+    def _fuller_than(self, domain: str) -> str | None:
+        """Return the fullest domain, unless this one is as full."""
+        topology, layout = self._selection.topology, self._selection.layout
         loads = {one: self._members[one] * layout.load_per_vm(one) for one in topology.eligible}
         fullest = max(loads, key=loads.__getitem__)
-        if loads[domain] == loads[fullest]:
-            comparison = DomainComparison(topology, layout, self._selection.pool.name)
-            return comparison.most(self._members, domain)
-        return f"{topology.name(fullest)} is fuller, but none of its VMs can be deleted"
+        return None if loads[domain] == loads[fullest] else fullest
 
     def _why_member(self, cell: Cell, member: Member) -> str:
         """Return why this VM was chosen among those in its domain."""
@@ -121,8 +126,14 @@ class _Explainer:
             return f"there are too many {cell.priority} VMs"
         if self._left(cell) > 1:
             return self._first_difference(member, self._rows[cell][self._deleted[cell] + 1])
-        there = " there" if len(self._selection.topology.eligible) > 1 else ""
-        return f"{member.name} is the only deletable VM{there}"
+        return f"{member.name} is the only deletable VM{self._place(cell.domain)}"
+
+    def _place(self, domain: str) -> str:
+        """Name the domain of a victim, unless the sentence has just done so, or there is no other."""
+        topology = self._selection.topology
+        if len(topology.eligible) == 1:
+            return ""
+        return f" in {topology.name(domain)}" if self._fuller_than(domain) else " there"
 
     def _left(self, cell: Cell) -> int:
         return len(self._rows.get(cell, ())) - self._deleted[cell]

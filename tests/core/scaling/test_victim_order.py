@@ -286,7 +286,7 @@ def test_reason_names_locked_zone() -> None:
     made = plan(fleet, observed(members, locks=locks), Memory(), NOW)
     assert reasons(made) == {
         "web-000004": "zone 1 is fuller, but none of its VMs can be deleted; "
-        "web-000004 is the only deletable VM there"
+        "web-000004 is the only deletable VM in zone 2"
     }
 
 
