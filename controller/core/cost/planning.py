@@ -204,10 +204,10 @@ def _fleet(context: PlanningContext) -> _Fleet:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
-        # Nothing shows that a VM without its tags was allowed, so it gets a part only within the limits.
-        for member in context.unclaimed:
-            if not terms.excess(with_it := recorded + Counter([actual[member.name]])):
-                recorded = with_it
+    # Nothing shows that such a VM was allowed, so it gets a part only within the limits. Otherwise it leaves no vacancy.
+    for part in _untagged_without_part(context, actual, recorded).elements():
+        if not terms.excess(with_it := recorded + Counter([part])):
+            recorded = with_it
     terms = replace(terms, apart=apart + _untagged_without_part(context, actual, recorded))
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
@@ -217,7 +217,7 @@ def _fleet(context: PlanningContext) -> _Fleet:
 def _untagged_without_part(
     context: PlanningContext, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
 ) -> Counter[PoolVm]:
-    """Return the VMs without their tags that the record does not cover. They are billed, but leave no vacancy."""
+    """Return the VMs without their tags that the record does not cover. Like other members, they count also while they are off."""
     untagged = Counter(actual[vm.name] for vm in context.unclaimed)
     if not untagged:
         return untagged

@@ -364,6 +364,31 @@ def test_untagged_vm_counts_without_record(size: str) -> None:
     assert (web.sent("create"), web.waits) == ([], {"UnknownMember", "CostLimit"})
 
 
+def test_untagged_vm_of_renamed_pool_counts_once() -> None:
+    """A renamed pool grows up to the limit beside a VM without its tags."""
+    web = PricedFleet(3, **pools(blue=2))
+    web.by_hand(vm(2), TagChange({tags.OWNER: None}))
+    web.edit(**pools(front=2))
+    web.run(5)
+    web.edit(**pools(front=3))
+    web.run(8)
+    assert len(web.vms) == 3
+
+
+def test_raised_limit_covers_untagged_vm() -> None:
+    """A VM without its tags that was above the first limit counts once when the limit is raised."""
+    web = PricedFleet(3, **_with_two_sizes(1, 1, LARGE))
+    web.by_hand(vm(2), TagChange({tags.OWNER: None}))
+    web.edit(limits=None)
+    web.run(3)
+    web.limit(2)
+    web.run(3)
+    web.limit(5)
+    web.edit(pools=_with_two_sizes(3, 1, LARGE)["pools"][::-1])
+    web.run(8)
+    assert len(web.vms) == 4
+
+
 def test_untagged_leftover_raises_no_limit() -> None:
     """A VM without its tags that is above a new limit leaves no place behind when a person deletes it."""
     web = PricedFleet(3)
