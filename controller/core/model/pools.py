@@ -218,6 +218,8 @@ class _Assignment:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
         self.fill(members, self.fits_exactly)
+        self.fill(members, _could_have_created)
+        self.fill(members, self.has_only_resized)
         self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
@@ -264,8 +266,11 @@ class _Assignment:
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
-        is_alike = self._has_priority(pool, member) or _has_size(pool, member)
-        return self.may_continue(pool, member) and is_alike
+        return self.has_only_resized(pool, member) or all(_fit(pool, member))
+
+    def has_only_resized(self, pool: Pool, member: Member) -> bool:
+        """Whether a pool differs from a VM in nothing but its sizes."""
+        return self.may_continue(pool, member) and self._has_priority(pool, member)
 
     def _has_priority(self, pool: Pool, member: Member) -> bool:
         """Whether a pool asks for VMs of this priority. The Regular share of a mix only suits a VM that comes from a mix."""
@@ -278,8 +283,7 @@ class _Assignment:
             or mix.regular_percentage_above_base == 100
         ):
             return True
-        has_share = mix.base_regular or mix.regular_percentage_above_base or mix.fallback_to_regular
-        return bool(has_share) and member.pool in self._had_spot
+        return _allows_priority(pool, member) and member.pool in self._had_spot
 
     def may_replace(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""
@@ -324,6 +328,20 @@ class _Assignment:
         self._lacking[pool.name] -= 1
         if not _is_free(member):
             self._origins[pool.name].add(_Origin(member.pool, member.fingerprint))
+
+
+def _could_have_created(pool: Pool, member: Member) -> bool:
+    """Whether a VM has the template and a size of a pool, and a priority that it allows at all."""
+    return all(_fit(pool, member)) and _allows_priority(pool, member)
+
+
+def _allows_priority(pool: Pool, member: Member) -> bool:
+    mix = pool.spot
+    if member.instance.priority is Priority.SPOT:
+        return mix is not None
+    return mix is None or bool(
+        mix.base_regular or mix.regular_percentage_above_base or mix.fallback_to_regular
+    )
 
 
 def _is_free(member: Member) -> bool:

@@ -299,9 +299,11 @@ def awaiting_tags(context: PlanningContext, known: Mapping[str, Progress]) -> se
     def may_be_from(member: Member, entry: Progress) -> bool:
         if member.pool:
             return key_of_pool(member.pool) == entry.key
-        version = versions.find_version(context.observed.versions, entry.target)
+        digests = filter(None, (entry.target, entry.good))
+        recorded = (versions.find_version(context.observed.versions, one) for one in digests)
+        had_size = any(one is None or members.has_size(one, member) for one in recorded)
         fits_spec = any(members.has_size(pool, member) for pool in pools)
-        return not fits_spec and (version is None or members.has_size(version, member))
+        return not fits_spec and (had_size or entry.has_skipped(serial_of(member.name) or 0))
 
     removed = _removed_pools(context, known).items()
     return {key for key, entry in removed for vm in context.unclaimed if may_be_from(vm, entry)}
@@ -333,7 +335,7 @@ def _of_former_name(
     with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
     removed = list(_removed_pools(context, known).values())
     # VMs that have lost their tags will come back with the former name.
-    if own or context.unclaimed:
+    if own or any(context.pool_of(vm) is pool for vm in context.unclaimed):
         former += [entry for entry in removed if entry.key not in with_vms]
     # These VMs do not show their former pool. A crash may have come after some got the new name, and before the scale set did.
     if any(not vm.owned or (vm.pool == pool.name and not vm.adopted) for vm in own):

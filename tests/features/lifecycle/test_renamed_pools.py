@@ -419,9 +419,15 @@ def test_merge_waits_for_untagged_vm() -> None:
     assert [found.size for found in web.vms.values()] == 4 * SIZES
 
 
-def test_removed_pool_outlasts_lost_tags() -> None:
+@pytest.mark.parametrize("is_resizing", [False, True])
+def test_removed_pool_outlasts_lost_tags(*, is_resizing: bool) -> None:
     """VMs that have no tags while an empty pool takes the place of theirs get its size when their tags are back."""
     web = _small_and_large(0, 2)
+    if is_resizing:
+        web.hold(*web.vms)
+        web.edit(pools=[*pools(blue=0)["pools"], _large(large=2) | {"sizes": ["Standard_D8s_v5"]}])
+        web.run(3)
+        web.hold(*web.vms, value=None)
     before = {name: dict(found.tags) for name, found in web.vms.items()}
     for name, own in before.items():
         web.by_hand(name, TagChange(dict.fromkeys(own)))
@@ -433,9 +439,10 @@ def test_removed_pool_outlasts_lost_tags() -> None:
     assert [found.size for found in web.vms.values()] == 2 * SIZES
 
 
-def test_spot_pool_keeps_its_vms() -> None:
+@pytest.mark.parametrize("spot_vms", [2, 5])
+def test_spot_pool_keeps_its_vms(spot_vms: int) -> None:
     """A Regular pool that is renamed and gets another size sends no VMs to the renamed Spot pool with its former size."""
-    base, cheap, back = pools(base=2, cheap=2, back=2)["pools"]
+    base, cheap, back = pools(base=2, cheap=2, back=spot_vms)["pools"]
     web = RunningFleet(**pools() | {"pools": [base, cheap | {"spot": {}}]})
     web.edit(pools=[_large(front=2), back | {"spot": {}}])
     web.run(3)
@@ -475,3 +482,30 @@ def test_merge_leaves_later_resized_vm() -> None:
     web.region.world.store(replace(web.region.vm(resized), size="Standard_D8s_v5"))
     web.run(15)
     assert web.sent("delete") == []
+
+
+@pytest.mark.parametrize("mix", [{"fallbackToRegular": True}, {"baseRegular": 1}])
+def test_renamed_mix_keeps_its_regular_vm(mix: dict[str, Any]) -> None:
+    """The only VM of a renamed Spot mix is Regular, and does not join a new Regular pool that would replace it for its size."""
+    (mixed,) = pools(blue=1)["pools"]
+    mixed |= {"spot": mix}
+    web = RunningFleet(**pools() | {"pools": [mixed | {"replicas": 0}]}, update=quick())
+    web.scenario(capacity=(CapacityLimit(0, priority=Priority.SPOT),))
+    web.edit(pools=[mixed])
+    web.converge()
+    (name,) = web.vms
+    web.edit(pools=[mixed | {"name": "front", "replicas": 2}, _large(batch=3)])
+    web.run(1)
+    assert web.vms[name].tags[tags.POOL] == "front"
+
+
+def test_later_pool_inherits_no_merged_entry() -> None:
+    """While a VM of a merged pool has no owner, a new pool gets neither the pause nor the template of that pool."""
+    web = RunningFleet(**pools(blue=2, green=1), update=quick())
+    web.command("pause", "green")
+    web.by_hand(vm(3), TagChange({tags.OWNER: None}))
+    web.edit(**pools(blue=3))
+    web.run(10)
+    web.edit(pools=[*pools(blue=3)["pools"], *pools(NEW, api=2)["pools"]])
+    web.run(10)
+    assert (web.images[NEW], web.plan.rollouts[1].state) == (2, "Idle")
