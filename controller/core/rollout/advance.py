@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
@@ -16,6 +16,7 @@ from controller.core.protection import limits
 from controller.core.rollout import (
     edits,
     failures,
+    former_pools,
     in_place,
     members,
     skipped_sizes,
@@ -131,11 +132,11 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     found = {one.key: one for one in entries}
     found |= {
         former: replace(found[heir], key=former, is_copy=True)
-        for former, heir in _renames(context, stored)
+        for former, heir in former_pools.renames(context, stored)
         if heir in found
     }
     kept: set[str] = set()
-    if fleet.update.rolling and (staying := in_removed_pools(context, stored)):
+    if fleet.update.rolling and (staying := former_pools.in_removed_pools(context, stored)):
         kept = {key_of_pool(vm.pool or "") for vm in staying}
         # A new pool that wants no VM yet may be the renamed one. It takes that entry when its VMs join it.
         empty = {key_of_pool(pool.name) for pool in fleet.pools if not pool.count} - stored.keys()
@@ -149,65 +150,14 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
     if fleet.update.rolling and context.unclaimed:
-        kept |= edits.awaiting_tags(context, stored)
+        kept |= former_pools.awaiting_tags(context, stored)
     others = (
         replace(one, is_copy=False)
         for key, one in stored.items()
-        if key in kept - found.keys() and (not one.is_copy or _is_last_record(context, one, stored))
+        if key in kept - found.keys()
+        and (not one.is_copy or former_pools.is_last_record(context, one, stored))
     )
     return format_progress((*found.values(), *others))
-
-
-def _is_last_record(
-    context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
-) -> bool:
-    """Whether the renamed pool has left the spec too, and VMs with its former name belong to no pool. It may come back."""
-    in_spec = (stored.get(key_of_pool(pool.name)) for pool in context.fleet.pools)
-    is_needed = any(key_of_pool(vm.pool or "") == copy.key for vm in context.by_phase.outside)
-    return is_needed and not any(map(copy.is_copy_of, filter(None, in_spec)))
-
-
-def _renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:
-    """Yield the former and the new key of each renamed pool whose VMs do not have their new tags yet.
-
-    A further edit can send these VMs to a pool that needs their entry, so the former name keeps a copy of it. Slots cannot move.
-    """
-    if context.fleet.identity:
-        return
-    pools = {pool.name: pool for pool in context.fleet.pools}
-    joined: defaultdict[str, set[str | None]] = defaultdict(set)
-    for vm in (vm for vm in context.observed.managed if (vm.pool or "") not in pools):
-        pool = context.pool_of(vm)
-        joined[key_of_pool(vm.pool or "")].add(pool.name if pool else None)
-    for former, (name, *others) in joined.items():
-        if name is None or others or former not in stored:
-            continue
-        heir = key_of_pool(name)
-        is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
-        if is_copy or edits.inherited(context, pools[name], stored):
-            yield former, heir
-
-
-def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:
-    """Return the VMs with the tag of a pool which the spec no longer has, unless they take its entry along to another one.
-
-    Until a VM has its new tag, a further edit can send it to a pool that needs that entry. Slots cannot move.
-    """
-    pools = context.fleet.pools
-    present = {pool.name for pool in pools}
-    tagged = [vm for vm in context.observed.managed if (vm.pool or "") not in present]
-    if tagged and not context.fleet.identity:
-        heirs = [pool for pool in pools if edits.inherited(context, pool, stored)]
-        on_record = (vm for vm in tagged if key_of_pool(vm.pool or "") in stored)
-        # An idle entry is handed on once. If it stayed, it would overwrite that of its heir in each pass.
-        idle = {key for key, entry in stored.items() if entry.state is State.IDLE}
-        taken = {key_of_pool(vm.pool or "") for vm in tagged if context.pool_of(vm) in heirs}
-        tagged = [
-            vm
-            for vm in on_record
-            if context.pool_of(vm) not in heirs and key_of_pool(vm.pool or "") not in idle & taken
-        ]
-    return [*context.by_phase.outside, *tagged]
 
 
 def _advance(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:

@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.protection import adopted_commands
-from controller.core.rollout import advance, edits, failures, steps, wave_turn
+from controller.core.rollout import advance, edits, failures, former_pools, steps, wave_turn
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from controller.core.rollout.wave_turn import is_waiting
 
@@ -47,7 +47,7 @@ def _former_entries(context: PlanningContext, pool_name: str | None) -> list[Pro
     stored = read_progress(context.observed)
     if pool_name is not None and key_of_pool(pool_name) in stored:
         return []
-    keys = {key_of_pool(vm.pool or "") for vm in advance.in_removed_pools(context, stored)}
+    keys = {key_of_pool(vm.pool or "") for vm in former_pools.in_removed_pools(context, stored)}
     return [entry for key, entry in stored.items() if key in keys and not entry.is_copy]
 
 

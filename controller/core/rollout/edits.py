@@ -10,10 +10,17 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import FORMER_POOL, created_from
-from controller.core.rollout import adopted, in_place, members, skipped_sizes, versions, wave_turn
+from controller.core.model.tags import created_from
+from controller.core.rollout import (
+    adopted,
+    former_pools,
+    in_place,
+    members,
+    skipped_sizes,
+    versions,
+    wave_turn,
+)
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
-from providers.documents import mapping_in
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,7 +28,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
-    from providers.base import Document
 
 
 @once_per_context
@@ -65,7 +71,7 @@ def _for_adopted(
 
 def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> Progress:
     key, version = key_of_pool(pool.name), versions.version_of(pool)
-    before = inherited(context, pool, known) or known.get(key)
+    before = former_pools.inherited(context, pool, known) or known.get(key)
     if before is None:
         idle = Progress(key, versions.digest_of(version), State.IDLE)
         # If no pool is on record, one without VMs may have had the edit of the others.
@@ -79,7 +85,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
             idle = replace(idle, is_new=not members.has_served(context, pool, pool))
         idle = adopted.with_baseline(context, pool, idle)
         return idle if known else _with_proven(context, pool, idle)
-    before = adopted.with_baseline(context, pool, _with_joined(context, pool, before, known))
+    before = former_pools.with_joined(context, pool, before, known)
+    before = adopted.with_baseline(context, pool, before)
     if versions.has_digest(version, before.target):
         # An idle pool replaces nothing, so a merge that brings VMs of other sizes counts as its edit.
         is_merged = before.state is State.IDLE and before.skipped
@@ -249,115 +256,3 @@ def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress
         digest = next(recorded, versions.digest_of(version))
         found[digest] = sum(members.is_updated(version, one) for one in serving)
     return found
-
-
-def inherited(
-    context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
-) -> Progress | None:
-    """Return the progress that a pool takes over in this pass from the former pool of its VMs."""
-    own = known.get(key_of_pool(pool.name))
-    if own is None or (own.state is State.IDLE and _has_only_joined(context, pool, known)):
-        former = _of_former_name(context, pool, known)
-        if former and own and own.pause and not former.pause:
-            return replace(former, pause=own.pause, is_pause_assumed=own.is_pause_assumed)
-        return former
-    return None
-
-
-def _with_joined(
-    context: PlanningContext, pool: Pool, progress: Progress, known: Mapping[str, Progress]
-) -> Progress:
-    """List joining VMs of other sizes for replacement, if their former pool had another version or was going to replace them."""
-    removed, resting = _removed_pools(context, known), {State.IDLE, State.DONE}
-
-    def is_due(member: Member, former: Progress) -> bool:
-        loses_rollout = progress.state in resting and former.state is not State.IDLE
-        was_outdated = loses_rollout and member in members.outdated(context, pool, former)
-        return former.target != progress.target or was_outdated
-
-    # A VM without an owner is assigned to some pool in any case, also if the others of its former pool join none.
-    left_out = {vm.pool for vm in context.by_phase.outside}
-    own = members.with_untagged(context, pool) if removed else ()
-    present = (vm for vm in own if vm.owned or vm.pool not in left_out)
-    formers = ((vm, removed.get(key_of_pool(vm.pool or ""))) for vm in present)
-    joining = [vm for vm, former in formers if former and is_due(vm, former)]
-    return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
-
-
-def _removed_pools(context: PlanningContext, known: Mapping[str, Progress]) -> dict[str, Progress]:
-    """Return the entries of the pools that the spec no longer has."""
-    in_spec = {key_of_pool(pool.name) for pool in context.fleet.pools}
-    return {key: entry for key, entry in known.items() if key not in in_spec}
-
-
-def awaiting_tags(context: PlanningContext, known: Mapping[str, Progress]) -> set[str]:
-    """Return the keys of removed pools whose VMs may come back with their tags, unless a pool takes over an entry now."""
-    pools = context.fleet.pools
-    if any(inherited(context, pool, known) for pool in pools):
-        return set()
-
-    def may_be_from(member: Member, entry: Progress) -> bool:
-        if member.pool:
-            return key_of_pool(member.pool) == entry.key
-        digests = filter(None, (entry.target, entry.good))
-        recorded = (versions.find_version(context.observed.versions, one) for one in digests)
-        had_size = any(one is None or members.has_size(one, member) for one in recorded)
-        fits_spec = any(members.has_size(pool, member) for pool in pools)
-        return not fits_spec and (had_size or entry.has_skipped(serial_of(member.name) or 0))
-
-    removed = _removed_pools(context, known).items()
-    return {key for key, entry in removed for vm in context.unclaimed if may_be_from(vm, entry)}
-
-
-def _has_only_joined(context: PlanningContext, pool: Pool, known: Mapping[str, Progress]) -> bool:
-    """Whether a pool was empty until VMs came from one that has just been removed. For them, it is like a renamed pool."""
-    removed = _removed_pools(context, known)
-    own = [vm for vm in context.observed.managed if context.pool_of(vm) is pool] if removed else []
-    former = (vm.instance.tags.get(FORMER_POOL) if vm.pool == pool.name else vm.pool for vm in own)
-    return bool(own) and all(name and key_of_pool(name) in removed for name in former)
-
-
-def _of_former_name(
-    context: PlanningContext, pool: Pool, known: Mapping[str, Progress]
-) -> Progress | None:
-    """Return the progress of a renamed pool, whose VMs come from a pool that the spec no longer has.
-
-    With the image of another publisher, it may be a new pool that got the VMs of a removed one only because of their size.
-    """
-    # A VM without tags fills any pool that lacks one, so only its size shows that it belongs there.
-    sizes = {size.name.lower() for size in pool.sizes}
-    untagged = (vm for vm in context.unclaimed if vm.instance.size.lower() in sizes)
-    every = (*context.observed.managed, *untagged)
-    own = [member for member in every if context.pool_of(member) is pool]
-    tagged = Counter(key_of_pool(vm.pool or "") for vm in own if (vm.pool or "") != pool.name)
-    former = [known[key] for key, _ in tagged.most_common() if key in known]
-    paused = next((entry for entry in former if entry.pause), None)
-    with_vms = {key_of_pool(member.pool or "") for member in context.observed.managed}
-    removed = list(_removed_pools(context, known).values())
-    # VMs that have lost their tags will come back with the former name.
-    if own or any(context.pool_of(vm) is pool for vm in context.unclaimed):
-        former += [entry for entry in removed if entry.key not in with_vms]
-    # These VMs do not show their former pool. A crash may have come after some got the new name, and before the scale set did.
-    if any(not vm.owned or (vm.pool == pool.name and not vm.adopted) for vm in own):
-        former += removed
-    version, origin = versions.version_of(pool), _origin(pool.template.document)
-    unedited = [progress for progress in former if versions.has_digest(version, progress.target)]
-    shown = {_origin(member.instance.document or {}) for member in own} - {""}
-    is_same_kind = origin in shown or not shown
-    # For VMs that have the name and the template of a pool on record, the entry of another template would feign an edit.
-    is_settled = key_of_pool(pool.name) in known and all(
-        vm.pool == pool.name and created_from(pool.template, vm.fingerprint) for vm in own
-    )
-    found = next(iter(unedited or (former if is_same_kind and not is_settled else ())), None)
-    # Pools that are renamed together can exchange VMs, and a pause must go on protecting these.
-    if found and paused and not found.pause and found.state is not State.ROLLED_BACK:
-        found = replace(found, pause=paused.pause, is_pause_assumed=paused.is_pause_assumed)
-    return replace(found, key=key_of_pool(pool.name), is_copy=False) if found else None
-
-
-def _origin(document: Document) -> str:
-    """Return the publisher of the image of a template or VM, or the gallery or resource group that has it; empty if unknown."""
-    image = mapping_in(mapping_in(document, "storageProfile"), "imageReference")
-    keys = ("publisher", "id", "sharedGalleryImageId", "communityGalleryImageId")
-    name = next((str(image[key]) for key in keys if image.get(key)), "")
-    return name.lower().partition("/images/")[0]
