@@ -204,25 +204,34 @@ def _fleet(context: PlanningContext) -> _Fleet:
         # A VM that only stands in for another was never allowed a place of its own, even if its creation has failed.
         doubles = find_doubles(context, (*context.by_phase.active, *context.by_phase.failed))
         recorded = Counter(actual[vm.name] for vm in live if vm.owned and vm.name not in doubles)
-    # Nothing shows that such a VM was allowed, so it gets a part only within the limits. Otherwise it leaves no vacancy.
-    for part in _untagged_without_part(context, actual, recorded).elements():
-        if not terms.excess(with_it := recorded + Counter([part])):
-            recorded = with_it
-    terms = replace(terms, apart=apart + _untagged_without_part(context, actual, recorded))
+    recorded, uncovered = _with_untagged(context, terms, actual, recorded)
+    terms = replace(terms, apart=apart + uncovered)
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
 
 
-def _untagged_without_part(
-    context: PlanningContext, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
-) -> Counter[PoolVm]:
-    """Return the VMs without their tags that the record does not cover. Like other members, they count also while they are off."""
+def _with_untagged(
+    context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
+) -> tuple[Counter[PoolVm], Counter[PoolVm]]:
+    """Return the record with the VMs without their tags, and those that it does not cover. Like members, they count while they are off."""
     untagged = Counter(actual[vm.name] for vm in context.unclaimed)
     if not untagged:
-        return untagged
-    placed = (vm for vm in context.by_phase.active if vm.name not in _doubles(context))
-    return untagged - (recorded - Counter(actual[vm.name] for vm in placed))
+        return recorded, untagged
+    others = (*context.by_phase.active, *context.by_phase.outside)
+    spare = recorded - Counter(actual[vm.name] for vm in others if vm.name not in _doubles(context))
+    untagged, spare = untagged - spare, spare - untagged
+    uncovered: Counter[PoolVm] = Counter()
+    for part in untagged.elements():
+        # The pool of such a VM is a guess that changes with the spec. A part that stayed behind would pay for another VM.
+        former = Counter([one for one in sorted(spare) if one.vm == part.vm][:1])
+        with_it = recorded - former + Counter([part])
+        # Without a part nothing shows that it was allowed, so it gets one only within the limits.
+        if former or not terms.excess(with_it):
+            recorded, spare = with_it, spare - former
+        else:
+            uncovered[part] += 1
+    return recorded, uncovered
 
 
 def _just_adopted(
@@ -299,7 +308,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     cheaper = Counter(fleet.counted[name] for name in names) - Counter(parts.values())
     paid = Counter(terms.facts.paid) - used
     found = Allowance(terms, kept + warm, vacant, released, paid, cheaper)
-    for one in _leaving_slots(context, names):
+    for one in (*_leaving_slots(context, names), *context.unclaimed):
         found = found.holding(fleet.actual[one.name])
     return found
 

@@ -389,6 +389,17 @@ def test_raised_limit_covers_untagged_vm() -> None:
     assert len(web.vms) == 4
 
 
+@pytest.mark.parametrize("name", ["b", "renamed"])
+def test_untagged_vm_pays_for_no_other(name: str) -> None:
+    """A pool that grows does not spend the part of its VM without tags on a new one."""
+    web = PricedFleet(4, **_with_two_sizes(2, 1, LARGE))
+    web.by_hand(vm(3), TagChange({tags.OWNER: None}))
+    small, large = _with_two_sizes(1, 2, LARGE)["pools"]
+    web.edit(pools=[small, large | {"name": name}])
+    web.run(10)
+    assert web.sent("create") == []
+
+
 def test_untagged_leftover_raises_no_limit() -> None:
     """A VM without its tags that is above a new limit leaves no place behind when a person deletes it."""
     web = PricedFleet(3)
