@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from math import inf
@@ -527,11 +526,16 @@ class Events:
         member = self._member(ref, context)
         if member is None or power.refusal(context, member, Action.STOP):
             return False
+        before = world.checker.tags_of(ref).get(tags.LEAVING, "")
         marked = power.records_before_request(context, member, Action.STOP)
         self._write(ref, tags.LEAVING, disruption_records.format_records(marked))
         world.checker.note_foreign_change(member.name)
-        with suppress(ProviderError):
+        try:
             world.region.operate(ref, member.name, PowerOperation.POWER_OFF)
+        except ProviderError:
+            # The command takes its record back.
+            self._write(ref, tags.LEAVING, before)
+        else:
             world.checker.stopped[member.name] = world.now
         return True
 

@@ -7,7 +7,6 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import SETTLE_TIME
 from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model import tags
 from controller.core.model.reasons import Reason
@@ -101,14 +100,6 @@ class Disruption:
             return truth.world.notices.is_preempted(self.vm.name, self.moments[0].at)
         return is_announced and self.reason == "EvictionNotice"
 
-    def is_being_stopped(self, truth: DisruptionChecker) -> bool:
-        """Whether a person's command has just recorded its stop as sent. Nobody can see yet that the request has failed."""
-        began = truth.world.region.clock.at(self.moments[0].at)
-        return any(
-            record.is_by_person and record.acted_at and began < record.acted_at + SETTLE_TIME
-            for record in self.disruption_records
-        )
-
     def others(self, pool: Pool | None, names: Callable[[Moment], frozenset[str]]) -> set[str]:
         """Return the other VMs of a pool, or of the fleet, that had a property at any time of the pass."""
         found = {
@@ -126,8 +117,6 @@ class Disruption:
 def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     """I27: a healthy VM is taken out of service only if enough others serve, in its pool and in the fleet."""
     if not one.was_healthy or one.action in {Action.UPDATE, Action.START}:
-        return
-    if one.reason == "ScaleIn" and one.is_being_stopped(truth):
         return
     is_drained = any(one.vm.name in moment.drained for moment in one.moments)
     by_person = any(
