@@ -218,8 +218,11 @@ class _Assignment:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
         self.fill(members, self.fits_exactly)
-        self.fill(members, _could_have_created)
-        self.fill(members, self.has_only_resized)
+        # A pool that has VMs of another one continues that one, so it comes after those that have none.
+        self.fill(members, lambda pool, vm: self._is_unmixed(pool, vm) and all(_fit(pool, vm)))
+        self.fill(
+            members, lambda pool, vm: self._is_unmixed(pool, vm) and self.is_likely_home(pool, vm)
+        )
         self.fill(members, self.is_likely_home)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
@@ -249,6 +252,10 @@ class _Assignment:
     def _former_pools(self, pool: Pool) -> set[str | None]:
         return {origin.pool for origin in self._origins[pool.name]}
 
+    def _is_unmixed(self, pool: Pool, member: Member) -> bool:
+        """Whether all VMs that a pool has so far come from the pool of this one."""
+        return self._former_pools(pool) <= {member.pool}
+
     def _is_empty(self, pool: Pool, member: Member) -> bool:
         """Whether no VM has the tag of a pool, except warm, kept or quarantined ones that have come from the pool of this one."""
         formers = {former for name, former in self._role_origins if name == pool.name}
@@ -266,11 +273,8 @@ class _Assignment:
 
     def is_likely_home(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
-        return self.has_only_resized(pool, member) or all(_fit(pool, member))
-
-    def has_only_resized(self, pool: Pool, member: Member) -> bool:
-        """Whether a pool differs from a VM in nothing but its sizes."""
-        return self.may_continue(pool, member) and self._has_priority(pool, member)
+        is_alike = self._has_priority(pool, member) or _has_size(pool, member)
+        return self.may_continue(pool, member) and is_alike
 
     def _has_priority(self, pool: Pool, member: Member) -> bool:
         """Whether a pool asks for VMs of this priority. The Regular share of a mix only suits a VM that comes from a mix."""
@@ -283,7 +287,8 @@ class _Assignment:
             or mix.regular_percentage_above_base == 100
         ):
             return True
-        return _allows_priority(pool, member) and member.pool in self._had_spot
+        has_share = mix.base_regular or mix.regular_percentage_above_base or mix.fallback_to_regular
+        return bool(has_share) and member.pool in self._had_spot
 
     def may_replace(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the size of a pool. One of a removed pool must also fit the VMs that the pool has."""
@@ -328,20 +333,6 @@ class _Assignment:
         self._lacking[pool.name] -= 1
         if not _is_free(member):
             self._origins[pool.name].add(_Origin(member.pool, member.fingerprint))
-
-
-def _could_have_created(pool: Pool, member: Member) -> bool:
-    """Whether a VM has the template and a size of a pool, and a priority that it allows at all."""
-    return all(_fit(pool, member)) and _allows_priority(pool, member)
-
-
-def _allows_priority(pool: Pool, member: Member) -> bool:
-    mix = pool.spot
-    if member.instance.priority is Priority.SPOT:
-        return mix is not None
-    return mix is None or bool(
-        mix.base_regular or mix.regular_percentage_above_base or mix.fallback_to_regular
-    )
 
 
 def _is_free(member: Member) -> bool:

@@ -509,3 +509,24 @@ def test_later_pool_inherits_no_merged_entry() -> None:
     web.edit(pools=[*pools(blue=3)["pools"], *pools(NEW, api=2)["pools"]])
     web.run(10)
     assert (web.images[NEW], web.plan.rollouts[1].state) == (2, "Idle")
+
+
+@pytest.mark.parametrize(("before", "after"), [({}, {"spot": {}}), ({"spot": {}}, {})])
+def test_renamed_pool_changes_its_priority(before: dict[str, Any], after: dict[str, Any]) -> None:
+    """The VMs join the pool with their template and size, not a new one that has their priority and would replace them."""
+    blue, front = pools(blue=2, front=4)["pools"]
+    web = RunningFleet(**pools() | {"pools": [blue | before]}, update=quick())
+    names = list(web.vms)
+    web.edit(pools=[front | after, _large(batch=2) | before])
+    web.run(1)
+    assert {web.vms[name].tags[tags.POOL] for name in names} == {"front"}
+
+
+@pytest.mark.parametrize("mix", [{"fallbackToRegular": True}, {"baseRegular": 1}])
+def test_growing_mix_takes_no_foreign_vm(mix: dict[str, Any]) -> None:
+    """The VMs of a Regular pool that is renamed and resized stay together, although a renamed mix has their size and room."""
+    base, cheap, back = pools(base=3, cheap=2, back=3)["pools"]
+    web = RunningFleet(**pools() | {"pools": [base, cheap | {"spot": mix}]})
+    web.edit(pools=[_large(front=3), back | {"spot": mix}])
+    web.run(1)
+    assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (1, 2, 3)} == {"front"}
