@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, replace
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
@@ -221,10 +222,13 @@ def _with_untagged(
     others = (*context.by_phase.active, *context.by_phase.outside)
     spare = recorded - Counter(actual[vm.name] for vm in others if vm.name not in _doubles(context))
     untagged, spare = untagged - spare, spare - untagged
+    wanted = Counter({pool.name: pool.count for pool in context.fleet.pools})
     uncovered: Counter[PoolVm] = Counter()
     for part in untagged.elements():
         # The pool of such a VM is a guess that changes with the spec. A part that stayed behind would pay for another VM.
-        former = Counter([one for one in sorted(spare) if one.vm == part.vm][:1])
+        shrunk = by_pool(recorded) - wanted
+        left_behind = (one for one in sorted(spare) if one.vm == part.vm and one.pool in shrunk)
+        former = Counter(islice(left_behind, 1))
         with_it = recorded - former + Counter([part])
         # Without a part nothing shows that it was allowed, so it gets one only within the limits.
         if former or not terms.excess(with_it):
@@ -308,7 +312,8 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     cheaper = Counter(fleet.counted[name] for name in names) - Counter(parts.values())
     paid = Counter(terms.facts.paid) - used
     found = Allowance(terms, kept + warm, vacant, released, paid, cheaper)
-    for one in (*_leaving_slots(context, names), *context.unclaimed):
+    untagged = (vm for vm in context.unclaimed if not has_surplus_slot(context.fleet, vm.instance))
+    for one in (*_leaving_slots(context, names), *untagged):
         found = found.holding(fleet.actual[one.name])
     return found
 

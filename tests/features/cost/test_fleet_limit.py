@@ -400,6 +400,31 @@ def test_untagged_vm_pays_for_no_other(name: str) -> None:
     assert web.sent("create") == []
 
 
+def test_untagged_vm_takes_no_foreign_vacancy() -> None:
+    """A lost VM is replaced although another pool has a VM without its tags that is above a new limit."""
+    web = PricedFleet(4, **pools(a=2, b=2))
+    web.edit(limits=None)
+    web.run(3)
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.limit(3)
+    web.run(3)
+    web.lose(vm(1))
+    web.run(10)
+    assert web.names("create") == [vm(5)]
+
+
+def test_untagged_surplus_slot_holds_no_vacancy() -> None:
+    """A slot gets a new VM at the limit, although the VM of a removed slot has lost its tags."""
+    web = PricedFleet(4, replicas=4, identity={"keep": ["address"]})
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.limit(3)
+    web.edit(replicas=3)
+    web.run(3)
+    web.lose(vm(1))
+    web.run(10)
+    assert web.names("create") == [vm(5)]
+
+
 def test_untagged_leftover_raises_no_limit() -> None:
     """A VM without its tags that is above a new limit leaves no place behind when a person deletes it."""
     web = PricedFleet(3)
