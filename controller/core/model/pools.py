@@ -218,12 +218,7 @@ class _Assignment:
             self.add_anyway(member)
         self.fill(members, self.has_peers)
         self.fill(members, self.fits_exactly)
-        # A pool that has VMs of another one continues that one, so it comes after those that have none.
-        self.fill(members, lambda pool, vm: self._is_unmixed(pool, vm) and all(_fit(pool, vm)))
-        self.fill(
-            members, lambda pool, vm: self._is_unmixed(pool, vm) and self.is_likely_home(pool, vm)
-        )
-        self.fill(members, self.is_likely_home)
+        self.fill(members, self.is_likely_home, self._likeliest)
         self.fill(members, self.may_replace)
         self.fill(members, self.may_continue)
         self.fill(members, self.has_sibling)
@@ -232,7 +227,7 @@ class _Assignment:
         """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
         pool = self.pools.get(original)
         if pool is None or self._lacking[pool.name] <= 0:
-            self.fill([member], self.is_likely_home)
+            self.fill([member], self.is_likely_home, self._likeliest)
             self.fill([member], self.may_replace)
         if pool and member.name not in self.pools:
             self._assign(member, [pool])
@@ -251,10 +246,6 @@ class _Assignment:
 
     def _former_pools(self, pool: Pool) -> set[str | None]:
         return {origin.pool for origin in self._origins[pool.name]}
-
-    def _is_unmixed(self, pool: Pool, member: Member) -> bool:
-        """Whether all VMs that a pool has so far come from the pool of this one."""
-        return self._former_pools(pool) <= {member.pool}
 
     def _is_empty(self, pool: Pool, member: Member) -> bool:
         """Whether no VM has the tag of a pool, except warm, kept or quarantined ones that have come from the pool of this one."""
@@ -275,6 +266,11 @@ class _Assignment:
         """Whether a VM has more than the template of a pool. With another size and priority, that may only be an empty neighbour."""
         is_alike = self._has_priority(pool, member) or _has_size(pool, member)
         return self.may_continue(pool, member) and is_alike
+
+    def _likeliest(self, pools: list[Pool], member: Member) -> list[Pool]:
+        """Prefer pools that do not continue another one, and then those that would not replace the VM for its size."""
+        unmixed = [pool for pool in pools if self._former_pools(pool) <= {member.pool}] or pools
+        return [pool for pool in unmixed if _has_size(pool, member)] or unmixed
 
     def _has_priority(self, pool: Pool, member: Member) -> bool:
         """Whether a pool asks for VMs of this priority. The Regular share of a mix only suits a VM that comes from a mix."""
@@ -297,7 +293,12 @@ class _Assignment:
         is_new = self._is_empty(pool, member) or member.fingerprint in templates
         return _has_size(pool, member) and (_is_free(member) or is_new)
 
-    def fill(self, members: Sequence[Member], fits: Callable[[Pool, Member], bool]) -> None:
+    def fill(
+        self,
+        members: Sequence[Member],
+        fits: Callable[[Pool, Member], bool],
+        narrow: Callable[[list[Pool], Member], list[Pool]] = lambda pools, _member: pools,
+    ) -> None:
         """Assign VMs to pools that they fit and that lack VMs. Those with the fewest choices come first."""
         choices = [
             (member, [pool for pool in self._fleet.pools if fits(pool, member)])
@@ -307,7 +308,7 @@ class _Assignment:
         for member, pools in sorted(choices, key=lambda one: len(one[1])):
             open_pools = [pool for pool in pools if self._lacking[pool.name] > 0]
             if open_pools:
-                self._assign(member, open_pools)
+                self._assign(member, narrow(open_pools, member))
 
     def add_anyway(self, member: Member) -> None:
         """Assign a VM to the pool that it fits best, even if the pool has enough."""

@@ -530,3 +530,13 @@ def test_growing_mix_takes_no_foreign_vm(mix: dict[str, Any]) -> None:
     web.edit(pools=[_large(front=3), back | {"spot": mix}])
     web.run(1)
     assert {web.vms[vm(serial)].tags[tags.POOL] for serial in (1, 2, 3)} == {"front"}
+
+
+def test_resized_pools_keep_their_priorities() -> None:
+    """Spot VMs do not join a renamed Regular pool that gets their size, if its own VMs have no other place."""
+    (base,), spot = pools(base=2)["pools"], {"spot": {}}
+    web = RunningFleet(**pools() | {"pools": [_large(cheap=2) | spot, base]})
+    web.edit(pools=[_large(front=2), _large(back=2) | spot | {"sizes": ["Standard_D8s_v5"]}])
+    web.run(1)
+    placed = {(found.tags[tags.POOL], found.priority) for found in web.vms.values()}
+    assert placed == {("front", Priority.REGULAR), ("back", Priority.SPOT)}
