@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 from controller.core.context.planning_context import once_per_context
 from controller.core.disruption import promised_places
 from controller.core.disruption.budget import budget_of
-from controller.core.model import unavailable_offerings
+from controller.core.model import unavailable_offerings, unclaimed
 from controller.core.model.availability import Answer
 from controller.core.model.reasons import Blocked, Reason
+from controller.core.model.tags import REPLACES
 from controller.core.placement.offerings import ONE_VM_TRIES
 from controller.core.rollout import advance, sources
 from controller.core.rollout.progress import State
@@ -87,6 +88,11 @@ def _refusal(
     }
     if lacking[pool.name] <= 0 and not context.fleet.identity:
         return None
+    untagged = context.members_of(pool, context.unclaimed)
+    if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
+        # These VMs count against creations, and may not serve.
+        has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
+        return None if has_successor else unclaimed.block(untagged, 1)
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]
     # A successor may be only where it keeps the promises, also if the VM is deleted first.

@@ -9,6 +9,7 @@ import pytest
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
+from providers.operations import TagChange
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -209,3 +210,15 @@ def test_late_request_lowers_no_floor() -> None:
     web.converge()
     assert web.images == {NEW: 4}
     assert min(request.serving for request in web.sent("delete") if request.name != vm(4)) >= 4
+
+
+@pytest.mark.parametrize(("replicas", "surge", "replaced"), [(3, 0, 0), (3, 1, 0), (4, 1, 1)])
+def test_untagged_vm_is_no_successor(replicas: int, surge: int, replaced: int) -> None:
+    """Beside a VM without its tags, a VM that works is deleted only if its successor is created."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=surge, maxUnavailable=1))
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.edit(replicas=replicas)
+    web.ask(vm(1))
+    web.run(15)
+    assert (len(web.sent("create")), len(web.sent("delete"))) == (replaced, replaced)
+    assert web.stalled == "UnknownMember"
