@@ -102,7 +102,7 @@ def _has_part_of(pool: Pool, member: Member) -> bool:
 
 
 def _can_wait(context: PlanningContext, progress: Progress, member: Member) -> bool:
-    """Whether a half-changed VM serves, and is to be replaced after all. That may need the deletion of a VM that has its successor."""
+    """Whether a VM that was changed in place serves, and is to be replaced after all. That may need the deletion of one with a successor."""
     pool = context.pools[member.name]
     return (
         context.serving[member.name] is Answer.YES
@@ -124,7 +124,8 @@ def _rank_in_step(context: PlanningContext, progress: Progress, member: Member) 
     is_silent = context.availability[member.name].is_overdue(context.now)
     is_down = is_long_unhealthy(context, member) or is_silent or member.name in context.unreached
     is_whole = not members.is_half_changed(member)
-    if not is_whole and _can_wait(context, progress, member):
+    is_in_place = not is_whole or (record is not None and record.action is Action.UPDATE)
+    if is_in_place and _can_wait(context, progress, member):
         is_whole, is_marked = True, False
     has_part = not is_whole and _has_part_of(context.pools[member.name], member)
     is_changing = has_part or (is_marked and record and is_committed(record))

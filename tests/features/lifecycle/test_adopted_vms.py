@@ -654,12 +654,14 @@ def test_unused_approval_covers_no_later_adoption(replicas: int, *, is_undone: b
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
 
 
-def test_restart_lets_begun_replacement_end_first() -> None:
+@pytest.mark.parametrize("pass_seconds", [20, 60], ids=["just-changed", "half-changed"])
+def test_restart_lets_begun_replacement_end_first(pass_seconds: int) -> None:
     """A restart during changes in place gives its step to the VM that has a successor already."""
     web = RunningFleet(replicas=6, update=quick(maxSurge="100%"), adoptionPolicy="Replace")
+    web.pass_seconds = pass_seconds
     create_by_hand(web, "anna", "3", image("0.9.0"))
     web.edit(replicas=7, adopt=["anna"], template=template(userData={"inline": "new"}))
-    web.until(lambda: web.sent("create") and len(web.sent("userData")) > 1)
+    web.until(lambda: web.sent("install") and len(web.sent("userData")) > 1)
     web.command("restart")
     web.converge()
     assert web.names("delete")[0] == "anna"
