@@ -713,6 +713,8 @@ def test_recovery_just_before_the_hook(recovers: str) -> None:
             return answer
 
     web = Web(hooks={"close": close}, drain={"hooks": ["close"], "timeoutMinutes": 30})
+    # With faster passes the successor would not serve yet, and the drain would be undone before the hook.
+    web.pass_seconds = 60
     set_health(web, vm(1), Health.UNHEALTHY)
     web.run(2)
     web.ask(vm(1))

@@ -82,7 +82,7 @@ def test_drained_vm_returns_to_its_zone() -> None:
     web.ask(vm(1), action=Action.DRAIN)
     web.run(5)
     web.ask(vm(3))
-    web.until(lambda: web.sent("create"))
+    web.until(lambda: web.sent("install"))
     drain = web.disruption_records[vm(1)]
     web.write_tags(web.tags | {tags.LEAVING: drain.text})
     web.run(10)

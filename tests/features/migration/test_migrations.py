@@ -197,6 +197,8 @@ def test_pace_is_no_refused_creation() -> None:
     """A rollout whose step has served long enough just when the next old VM may go is not stalled until then."""
     update = {"perHour": 2, "steps": [{"members": 1, "bakeMinutes": 23}]}
     fleet = MigratingFleet(6, replicas=2, update=update)
+    # Both waits end in the same minute only at this pace.
+    fleet.pass_seconds = 60
     fleet.until(lambda: len(fleet.serving) == 2 and fleet.waits == {"PerHour"})
     fleet.region.clock.advance(60 - fleet.region.clock.now.second)
     fleet.edit(template=template(NEW))

@@ -91,7 +91,8 @@ def test_job_is_kept_until_repair(is_suspended: bool) -> None:
 def test_restarted_worker_gets_time_to_register() -> None:
     """A restarted worker that the metric lacks is starting until the progress deadline, although its drain was undone before."""
     web = WorkerFleet(replicas=2, repair={"graceMinutes": 1})
-    web.missing = 1
+    # With faster passes the record of the restart would outlast the drain.
+    web.missing, web.pass_seconds = 1, 60
     web.skip(60)
     web.ask(vm(1), action=Action.RESTART)
     web.until(lambda: web.sent("restart"))
