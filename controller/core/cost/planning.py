@@ -223,11 +223,12 @@ def _with_untagged(
     spare = recorded - Counter(actual[vm.name] for vm in others if vm.name not in _doubles(context))
     untagged, spare = untagged - spare, spare - untagged
     wanted = Counter({pool.name: pool.count for pool in context.fleet.pools})
+    from_any_pool = {actual[vm.name] for vm in context.unclaimed if not vm.pool}
     uncovered: Counter[PoolVm] = Counter()
     for part in untagged.elements():
         # The pool of such a VM is a guess that changes with the spec. A part that stayed behind would pay for another VM.
-        shrunk = by_pool(recorded) - wanted
-        left_behind = (one for one in sorted(spare) if one.vm == part.vm and one.pool in shrunk)
+        origins = by_pool(recorded) if part in from_any_pool else by_pool(recorded) - wanted
+        left_behind = (one for one in sorted(spare) if one.vm == part.vm and one.pool in origins)
         former = Counter(islice(left_behind, 1))
         with_it = recorded - former + Counter([part])
         # Without a part nothing shows that it was allowed, so it gets one only within the limits.

@@ -425,6 +425,16 @@ def test_untagged_surplus_slot_holds_no_vacancy() -> None:
     assert web.names("create") == [vm(5)]
 
 
+def test_part_follows_vm_without_any_tags() -> None:
+    """A fleet at its limit creates nothing when a VM without any tags counts towards a pool that grows."""
+    web = PricedFleet(4, **pools(a=2, b=2))
+    web.by_hand(vm(1), TagChange(dict.fromkeys(web.vms[vm(1)].tags)))
+    web.run(3)
+    web.edit(**pools(a=2, b=4))
+    web.run(10)
+    assert web.sent("create") == []
+
+
 def test_untagged_leftover_raises_no_limit() -> None:
     """A VM without its tags that is above a new limit leaves no place behind when a person deletes it."""
     web = PricedFleet(3)
