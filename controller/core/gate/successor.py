@@ -91,7 +91,8 @@ def _refusal(
     untagged = context.members_of(pool, context.unclaimed)
     if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
         # These VMs count against creations, and may not serve.
-        has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
+        active = {vm.name for vm in context.members_of(pool, context.by_phase.active)}
+        has_successor = any(vm.instance.tags.get(REPLACES) in active for vm in staying)
         return None if has_successor else unclaimed.block(untagged, 1)
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]

@@ -222,3 +222,16 @@ def test_untagged_vm_is_no_successor(replicas: int, surge: int, replaced: int) -
     web.run(15)
     assert (len(web.sent("create")), len(web.sent("delete"))) == (replaced, replaced)
     assert web.stalled == "UnknownMember"
+
+
+def test_leftover_successor_counts_beside_untagged_vm() -> None:
+    """Beside a VM without its tags, the successor of a withdrawn request takes the place of the next VM."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1, maxUnavailable=1))
+    web.by_hand(vm(4), TagChange({tags.OWNER: None}))
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.write_tags({name: value for name, value in web.tags.items() if name != tags.LEAVING})
+    web.run(8)
+    web.ask(vm(2))
+    web.run(15)
+    assert web.names("delete") == [vm(2)]
