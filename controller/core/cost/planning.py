@@ -215,7 +215,11 @@ def _fleet(context: PlanningContext) -> _Fleet:
 def _with_untagged(
     context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
 ) -> tuple[Counter[PoolVm], Counter[PoolVm]]:
-    """Return the record with the VMs without their tags, and those that it does not cover. Like members, they count while they are off."""
+    """Give each VM without its tags a part of the record. Return the new record, and the VMs that got none.
+
+    Such a VM takes, in this order: a part of its pool and kind that no other VM uses; such a part that it may have left in another
+    pool, because that has shrunk or the VM names no pool; a new part, if the limits allow one. Like members, it counts while it is off.
+    """
     untagged = Counter(actual[vm.name] for vm in context.unclaimed)
     if not untagged:
         return recorded, untagged
@@ -313,6 +317,7 @@ def _allowance(context: PlanningContext, fleet: _Fleet, members: Iterable[Member
     cheaper = Counter(fleet.counted[name] for name in names) - Counter(parts.values())
     paid = Counter(terms.facts.paid) - used
     found = Allowance(terms, kept + warm, vacant, released, paid, cheaper)
+    # No new VM may fill the vacancy of a VM that has only lost its tags. That of a surplus slot has left none.
     untagged = (vm for vm in context.unclaimed if not has_surplus_slot(context.fleet, vm.instance))
     for one in (*_leaving_slots(context, names), *untagged):
         found = found.holding(fleet.actual[one.name])

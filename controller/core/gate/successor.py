@@ -90,7 +90,7 @@ def _refusal(
         return None
     untagged = context.members_of(pool, context.unclaimed)
     if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
-        # These VMs count against creations, and may not serve.
+        # VMs without their tags count against creations, so no successor would follow. One that exists, also a leftover, will do.
         active = {vm.name for vm in context.members_of(pool, context.by_phase.active)}
         has_successor = any(vm.instance.tags.get(REPLACES) in active for vm in staying)
         return None if has_successor else unclaimed.block(untagged, 1)

@@ -299,7 +299,10 @@ class _Assignment:
         fits: Callable[[Pool, Member], bool],
         narrow: Callable[[list[Pool], Member], list[Pool]] = lambda pools, _member: pools,
     ) -> None:
-        """Assign VMs to pools that they fit and that lack VMs. Those with the fewest choices come first."""
+        """Assign VMs to pools that they fit and that lack VMs. Those with the fewest choices come first.
+
+        Of several such pools a VM gets the one that lacks most, among those that ``narrow`` returns.
+        """
         choices = [
             (member, [pool for pool in self._fleet.pools if fits(pool, member)])
             for member in members
