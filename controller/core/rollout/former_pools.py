@@ -5,7 +5,8 @@
 
 - A new pool whose VMs come from a removed one inherits that entry, with its pause and its proven template.
 - A pool that has an entry keeps it. Joining VMs of a size that it does not list are added to ``skipped``, and so replaced.
-- The entry of a removed pool stays while VMs have its tag or may get it back. After a rename it stays as a copy of the new one.
+- The entry of a removed pool stays while VMs have its tag, may get it back, or may still be created with it. After a rename it stays as a
+  copy of the new one.
 
 ``stored`` are the entries on the scale set, by key of the pool.
 """
@@ -71,11 +72,14 @@ def _removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> 
     return {key: entry for key, entry in stored.items() if key not in in_spec}
 
 
-def awaiting_tags(context: PlanningContext, stored: Mapping[str, Progress]) -> set[str]:
-    """Return the keys of removed pools whose VMs may come back with their tags, unless a pool takes over an entry now."""
-    pools = context.fleet.pools
-    if any(inherited(context, pool, stored) for pool in pools):
+def awaiting_vms(context: PlanningContext, stored: Mapping[str, Progress]) -> set[str]:
+    """Return the keys of removed pools whose VMs may still appear or get their tags back, unless a pool takes over an entry now."""
+    pools, removed = context.fleet.pools, _removed_pools(context, stored)
+    if not removed or any(inherited(context, pool, stored) for pool in pools):
         return set()
+    if context.open_serials.missing:
+        # Nothing records for which pool a creation was sent.
+        return set(removed)
 
     def may_be_from(member: Member, entry: Progress) -> bool:
         if member.pool:
@@ -86,8 +90,8 @@ def awaiting_tags(context: PlanningContext, stored: Mapping[str, Progress]) -> s
         fits_spec = any(members.has_size(pool, member) for pool in pools)
         return not fits_spec and (had_size or entry.has_skipped(serial_of(member.name) or 0))
 
-    removed = _removed_pools(context, stored).items()
-    return {key for key, entry in removed for vm in context.unclaimed if may_be_from(vm, entry)}
+    untagged = context.unclaimed
+    return {key for key, entry in removed.items() for vm in untagged if may_be_from(vm, entry)}
 
 
 def _has_only_joined(context: PlanningContext, pool: Pool, stored: Mapping[str, Progress]) -> bool:

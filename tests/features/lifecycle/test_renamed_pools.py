@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-from typing import Any
+import asyncio
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
@@ -11,7 +12,10 @@ from controller.core import guard
 from controller.core.lifecycle.pool_changes import MAX_TAGS_PER_PASS
 from controller.core.model import tag_values, tags
 from controller.core.rollout.progress import MAX_COUNTED, State, parse_progress
+from providers import middleware
 from providers.base import LockLevel, PowerOperation, Priority, SingleDelete
+from providers.errors import OutcomeUnknown
+from providers.middleware import Change, Middleware
 from providers.operations import TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
@@ -24,6 +28,11 @@ from providers.simulated.world.scenario import (
 )
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, vm
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+T = TypeVar("T")
 
 pytestmark = pytest.mark.slow
 
@@ -417,6 +426,37 @@ def test_merge_waits_for_untagged_vm() -> None:
     web.by_hand(vm(4), TagChange({tags.OWNER: owner}))
     web.run(30)
     assert [found.size for found in web.vms.values()] == 4 * SIZES
+
+
+@dataclass(eq=False)
+class _HeldBack(Middleware):
+    """Gives no answer to creations, and keeps them for a later arrival."""
+
+    creations: list[Callable[[], Awaitable[object]]] = field(default_factory=list)
+
+    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        if change.call is not middleware.Call.CREATE:
+            return await call_next()
+        self.creations.append(call_next)
+        raise OutcomeUnknown("Timeout", "the request timed out")
+
+
+@pytest.mark.parametrize("name", ["blue", "front"])
+def test_merge_replaces_late_vm(name: str) -> None:
+    """A VM of the dropped size is replaced, although its creation arrives only after its empty pool was merged."""
+    web = _small_and_large(0, 0)
+    direct, web.missing = web.provider, 1
+    web.provider = late = _HeldBack(direct)
+    web.edit(pools=[*pools(blue=0)["pools"], _large(large=1)])
+    web.one_pass()
+    web.edit(**pools(**{name: 1}))
+    web.one_pass()
+    web.provider = direct
+    asyncio.run(late.creations[0]())
+    assert web.vms[vm(1)].tags[tags.POOL] == "large"
+    web.run(40)
+    assert [found.size for found in web.vms.values()] == SIZES
+    assert len(parse_progress(web.tags[tags.ROLLOUT])) == 1
 
 
 @pytest.mark.parametrize("is_resizing", [False, True])
