@@ -149,8 +149,8 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         unfinished = {State.ROLLING, State.ROLLED_BACK}
         kept = {key for key, one in stored.items() if one.pause or one.state in unfinished}
         kept &= {key_of_pool(pool.name) for pool in fleet.pools}
-    if fleet.update.rolling:
-        kept |= former_pools.awaiting_vms(context, stored)
+    if fleet.update.rolling and context.unclaimed:
+        kept |= former_pools.awaiting_tags(context, stored)
     others = (
         replace(one, is_copy=False)
         for key, one in stored.items()

@@ -88,8 +88,10 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     before = former_pools.with_joined(context, pool, before, known)
     before = adopted.with_baseline(context, pool, before)
     if versions.has_digest(version, before.target):
-        # An idle pool replaces nothing, so a merge that brings VMs of other sizes counts as its edit.
-        is_merged = before.state is State.IDLE and before.skipped
+        # An idle pool replaces nothing, so a merge that brings VMs of other sizes, or outdated new ones, counts as its edit.
+        is_merged = before.state is State.IDLE and (
+            before.skipped or former_pools.late_and_outdated(context, pool, known)
+        )
         return _started(context, pool, before, next_edit(known)) if is_merged else before
     started = _started(context, pool, before, next_edit(known))
     passed = len(context.fleet.update.steps) + 1

@@ -5,8 +5,8 @@
 
 - A new pool whose VMs come from a removed one inherits that entry, with its pause and its proven template.
 - A pool that has an entry keeps it. Joining VMs of a size that it does not list are added to ``skipped``, and so replaced.
-- The entry of a removed pool stays while VMs have its tag, may get it back, or may still be created with it. After a rename it stays as a
-  copy of the new one.
+- A creation can arrive after the entry of its pool is gone. That VM is replaced if it differs from the pool that it joins.
+- The entry of a removed pool stays while VMs have its tag or may get it back. After a rename it stays as a copy of the new one.
 
 ``stored`` are the entries on the scale set, by key of the pool.
 """
@@ -63,7 +63,20 @@ def with_joined(
     present = (vm for vm in own if vm.owned or vm.pool not in left_out)
     formers = ((vm, removed.get(key_of_pool(vm.pool or ""))) for vm in present)
     joining = [vm for vm, former in formers if former and is_due(vm, former)]
+    joining += late_and_outdated(context, pool, stored)
     return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
+
+
+def late_and_outdated(
+    context: PlanningContext, pool: Pool, stored: Mapping[str, Progress]
+) -> list[Member]:
+    """Return the new VMs of a removed pool without an entry that differ from this one. No person has had time to resize them."""
+    if context.open_serials.closed:
+        return []
+    new = (vm for vm in members.active(context, pool) if context.open_serials.is_open(vm.name))
+    joined = (vm for vm in new if vm.pool and vm.pool != pool.name)
+    late = (vm for vm in joined if key_of_pool(vm.pool or "") not in stored)
+    return [vm for vm in late if members.is_outdated(pool, vm)]
 
 
 def _removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> dict[str, Progress]:
@@ -72,14 +85,11 @@ def _removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> 
     return {key: entry for key, entry in stored.items() if key not in in_spec}
 
 
-def awaiting_vms(context: PlanningContext, stored: Mapping[str, Progress]) -> set[str]:
-    """Return the keys of removed pools whose VMs may still appear or get their tags back, unless a pool takes over an entry now."""
-    pools, removed = context.fleet.pools, _removed_pools(context, stored)
-    if not removed or any(inherited(context, pool, stored) for pool in pools):
+def awaiting_tags(context: PlanningContext, stored: Mapping[str, Progress]) -> set[str]:
+    """Return the keys of removed pools whose VMs may come back with their tags, unless a pool takes over an entry now."""
+    pools = context.fleet.pools
+    if any(inherited(context, pool, stored) for pool in pools):
         return set()
-    if context.open_serials.missing:
-        # Nothing records for which pool a creation was sent.
-        return set(removed)
 
     def may_be_from(member: Member, entry: Progress) -> bool:
         if member.pool:
@@ -90,8 +100,8 @@ def awaiting_vms(context: PlanningContext, stored: Mapping[str, Progress]) -> se
         fits_spec = any(members.has_size(pool, member) for pool in pools)
         return not fits_spec and (had_size or entry.has_skipped(serial_of(member.name) or 0))
 
-    untagged = context.unclaimed
-    return {key for key, entry in removed.items() for vm in untagged if may_be_from(vm, entry)}
+    removed = _removed_pools(context, stored).items()
+    return {key for key, entry in removed for vm in context.unclaimed if may_be_from(vm, entry)}
 
 
 def _has_only_joined(context: PlanningContext, pool: Pool, stored: Mapping[str, Progress]) -> bool:

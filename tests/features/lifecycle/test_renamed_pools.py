@@ -441,22 +441,35 @@ class _HeldBack(Middleware):
         raise OutcomeUnknown("Timeout", "the request timed out")
 
 
+def _edit_before_arrival(web: RunningFleet, *edits: dict[str, Any]) -> None:
+    """Make a pass after each edit. The first creation reaches Azure only then."""
+    direct, web.missing = web.provider, 1
+    web.provider = late = _HeldBack(direct)
+    for spec in edits:
+        web.edit(**spec)
+        web.one_pass()
+    web.provider = direct
+    asyncio.run(late.creations[0]())
+
+
 @pytest.mark.parametrize("name", ["blue", "front"])
 def test_merge_replaces_late_vm(name: str) -> None:
     """A VM of the dropped size is replaced, although its creation arrives only after its empty pool was merged."""
     web = _small_and_large(0, 0)
-    direct, web.missing = web.provider, 1
-    web.provider = late = _HeldBack(direct)
-    web.edit(pools=[*pools(blue=0)["pools"], _large(large=1)])
-    web.one_pass()
-    web.edit(**pools(**{name: 1}))
-    web.one_pass()
-    web.provider = direct
-    asyncio.run(late.creations[0]())
+    grown = {"pools": [*pools(blue=0)["pools"], _large(large=1)]}
+    _edit_before_arrival(web, grown, pools(**{name: 1}))
     assert web.vms[vm(1)].tags[tags.POOL] == "large"
     web.run(40)
     assert [found.size for found in web.vms.values()] == SIZES
-    assert len(parse_progress(web.tags[tags.ROLLOUT])) == 1
+
+
+@pytest.mark.parametrize("image", [OLD, NEW])
+def test_late_vm_of_renamed_pool(image: str) -> None:
+    """A VM whose creation arrives after its empty pool was renamed is replaced only if the image was edited too."""
+    web = RunningFleet(**pools(blue=0), update=quick())
+    _edit_before_arrival(web, pools(blue=1), pools(image, front=1))
+    web.run(40)
+    assert (web.images, vm(1) in web.vms) == ({image: 1}, image == OLD)
 
 
 @pytest.mark.parametrize("is_resizing", [False, True])
