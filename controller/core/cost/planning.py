@@ -44,6 +44,7 @@ class _Fleet:
         recorded: The VMs that were allowed before.
         warm: The warm VMs that run and may become members. They keep their part of the limits.
         refused: The VMs whose successors are not allowed, with the reason.
+        uncovered: The VMs without their tags for which the limits have no room.
     """
 
     terms: Terms
@@ -52,6 +53,7 @@ class _Fleet:
     recorded: Counter[PoolVm]
     warm: set[str]
     refused: Mapping[str, Blocked]
+    uncovered: Counter[PoolVm]
 
 
 def allowance(context: PlanningContext, members: Iterable[Member]) -> Allowance:
@@ -67,6 +69,20 @@ def count_recorded(context: PlanningContext) -> int:
 def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | None:
     """Return why the limits keep a replacement from ending. That must be known before, because a VM may be deleted first."""
     return _fleet(context).refused.get(member.name) or shortage(context)
+
+
+def rivals_for_part(context: PlanningContext, member: Member) -> list[Member]:
+    """Return the VMs without their tags that would take the part of a VM if it was deleted before its successor exists."""
+    if not (context.unclaimed and context.observed.costs):
+        return []
+    fleet = _fleet(context)
+    freed = fleet.actual[member.name]
+    kinds = ((vm, fleet.actual[vm.name]) for vm in context.unclaimed)
+    return [
+        vm
+        for vm, kind in kinds
+        if fleet.uncovered[kind] and (kind == freed if vm.pool else kind.vm == freed.vm)
+    ]
 
 
 def rollout_obstacle(context: PlanningContext, pool: Pool) -> Blocked | None:
@@ -209,7 +225,7 @@ def _fleet(context: PlanningContext) -> _Fleet:
     terms = replace(terms, apart=apart + uncovered)
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
-    return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}))
+    return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}, uncovered))
 
 
 def _with_untagged(

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.context.planning_context import once_per_context
+from controller.core.cost.planning import rivals_for_part
 from controller.core.disruption import promised_places
 from controller.core.disruption.budget import budget_of
 from controller.core.model import unavailable_offerings, unclaimed
@@ -90,10 +91,11 @@ def _refusal(
         return None
     untagged = context.members_of(pool, context.unclaimed)
     if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
-        # VMs without their tags count against creations, so no successor would follow. One that exists, also a leftover, will do.
-        active = {vm.name for vm in context.members_of(pool, context.by_phase.active)}
-        has_successor = any(vm.instance.tags.get(REPLACES) in active for vm in staying)
+        # VMs without their tags count against creations, so no successor would follow. That of another VM may have filled a vacancy.
+        has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
         return None if has_successor else unclaimed.block(untagged, 1)
+    if rivals := rivals_for_part(context, member):
+        return unclaimed.block(rivals, 1)
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]
     # A successor may be only where it keeps the promises, also if the VM is deleted first.

@@ -413,6 +413,20 @@ def test_untagged_vm_takes_no_foreign_vacancy() -> None:
     assert web.names("create") == [vm(5)]
 
 
+@pytest.mark.parametrize(("bare", "asked"), [(1, 2), (1, 4), (4, 1)])
+def test_untagged_vm_costs_no_working_vm(bare: int, asked: int) -> None:
+    """Without a surge, no VM is deleted while one without its tags is above the limit and would take its part."""
+    web = PricedFleet(4, **pools(a=2, b=2), update=quick(maxSurge=0, maxUnavailable=1))
+    web.edit(limits=None)
+    web.run(3)
+    web.by_hand(vm(bare), TagChange(dict.fromkeys(web.vms[vm(bare)].tags)))
+    web.limit(3)
+    web.run(3)
+    web.ask(vm(asked))
+    web.run(10)
+    assert (web.sent("delete"), web.stalled) == ([], "UnknownMember")
+
+
 def test_untagged_surplus_slot_holds_no_vacancy() -> None:
     """A slot gets a new VM at the limit, although the VM of a removed slot has lost its tags."""
     web = PricedFleet(4, replicas=4, identity={"keep": ["address"]})

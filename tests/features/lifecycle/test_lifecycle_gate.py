@@ -9,7 +9,7 @@ import pytest
 from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority
-from providers.operations import TagChange
+from providers.operations import SingleDelete, TagChange
 from providers.simulated.world.scenario import CapacityLimit, HealthFault
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.tangled_fleet import set_health
@@ -224,14 +224,17 @@ def test_untagged_vm_is_no_successor(replicas: int, surge: int, replaced: int) -
     assert web.stalled == "UnknownMember"
 
 
-def test_leftover_successor_counts_beside_untagged_vm() -> None:
-    """Beside a VM without its tags, the successor of a withdrawn request takes the place of the next VM."""
-    web = RunningFleet(replicas=4, update=quick(maxSurge=1, maxUnavailable=1))
+def test_leftover_in_vacancy_is_no_successor() -> None:
+    """Beside a VM without its tags, no VM is deleted for the successor of a withdrawn request that has filled a vacancy."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1))
     web.by_hand(vm(4), TagChange({tags.OWNER: None}))
     web.ask(vm(1))
     web.until(lambda: web.sent("create"))
     web.write_tags({name: value for name, value in web.tags.items() if name != tags.LEAVING})
     web.run(8)
+    web.by_hand(vm(3), SingleDelete())
+    web.edit(replicas=3, update=quick(maxSurge=1, maxUnavailable=1))
+    web.run(8)
     web.ask(vm(2))
     web.run(15)
-    assert web.names("delete") == [vm(2)]
+    assert (web.sent("delete"), web.stalled) == ([], "UnknownMember")
