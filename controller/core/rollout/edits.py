@@ -89,8 +89,8 @@ def _after_edit(context: PlanningContext, pool: Pool, known: Mapping[str, Progre
     before = adopted.with_baseline(context, pool, before)
     if versions.has_digest(version, before.target):
         # An idle pool replaces nothing, so a merge that brings VMs of other sizes, or outdated new ones, counts as its edit.
-        is_merged = before.state is State.IDLE and (
-            before.skipped or former_pools.late_and_outdated(context, pool, known)
+        is_merged = before.state is State.IDLE and former_pools.is_merged(
+            context, pool, before, known
         )
         return _started(context, pool, before, next_edit(known)) if is_merged else before
     started = _started(context, pool, before, next_edit(known))

@@ -74,9 +74,19 @@ def late_and_outdated(
     if context.open_serials.closed:
         return []
     new = (vm for vm in members.active(context, pool) if context.open_serials.is_open(vm.name))
-    joined = (vm for vm in new if vm.pool and vm.pool != pool.name)
+    joined = (vm for vm in new if (vm.pool or "") != pool.name)
     late = (vm for vm in joined if key_of_pool(vm.pool or "") not in stored)
     return [vm for vm in late if members.is_outdated(pool, vm)]
+
+
+def is_merged(
+    context: PlanningContext, pool: Pool, idle: Progress, stored: Mapping[str, Progress]
+) -> bool:
+    """Whether joining VMs start a rollout in an idle pool. The template of a late one does not have older VMs replaced."""
+    late = late_and_outdated(context, pool, stored)
+    others = (vm for vm in members.active(context, pool) if vm not in late)
+    are_only_outdated = bool(late) and not any(members.is_outdated(pool, vm) for vm in others)
+    return bool(idle.skipped) or are_only_outdated
 
 
 def _removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> dict[str, Progress]:

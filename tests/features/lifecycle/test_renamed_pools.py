@@ -472,6 +472,27 @@ def test_late_vm_of_renamed_pool(image: str) -> None:
     assert (web.images, vm(1) in web.vms) == ({image: 1}, image == OLD)
 
 
+def test_late_vm_of_unnamed_pool() -> None:
+    """A VM of a dropped size is replaced, although its creation arrives only after the fleet was given a pool."""
+    web = RunningFleet(replicas=0, sizes=_large(large=0)["sizes"], update=quick())
+    _edit_before_arrival(web, {"replicas": 1}, pools(front=1))
+    web.run(40)
+    assert [found.size for found in web.vms.values()] == SIZES
+
+
+def test_late_vm_rolls_no_idle_pool() -> None:
+    """A late VM with an earlier image starts no rollout in a pool whose own VMs had that before ``update`` was added."""
+    web = RunningFleet(**pools(blue=3))
+    (edited,) = pools(NEW, blue=3)["pools"]
+    web.edit(pools=[edited])
+    web.run(3)
+    web.edit(update=quick())
+    web.run(3)
+    _edit_before_arrival(web, {"pools": [edited, *pools(green=1)["pools"]]}, pools(NEW, blue=4))
+    web.run(20)
+    assert (web.sent("delete"), web.states) == ([], {"Idle"})
+
+
 @pytest.mark.parametrize("is_resizing", [False, True])
 def test_removed_pool_outlasts_lost_tags(*, is_resizing: bool) -> None:
     """VMs that have no tags while an empty pool takes the place of theirs get its size when their tags are back."""
