@@ -72,11 +72,14 @@ def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | 
 
 
 def rivals_for_part(context: PlanningContext, member: Member) -> list[Member]:
-    """Return the VMs without their tags that would take the part of a VM if it was deleted before its successor exists."""
+    """Return the VMs without their tags that would take the part of a deleted VM, and leave no room for its successor."""
     if not (context.unclaimed and context.observed.costs):
         return []
     fleet = _fleet(context)
     freed = fleet.actual[member.name]
+    successor = fleet.terms.successor(context.pools[member.name], freed)
+    if not fleet.terms.excess(fleet.recorded - Counter([freed]) + Counter([successor])):
+        return []
     kinds = ((vm, fleet.actual[vm.name]) for vm in context.unclaimed)
     return [
         vm

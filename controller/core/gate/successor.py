@@ -91,7 +91,7 @@ def _refusal(
         return None
     untagged = context.members_of(pool, context.unclaimed)
     if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
-        # VMs without their tags count against creations, so no successor would follow. That of another VM may have filled a vacancy.
+        # VMs without their tags count against creations, so none would follow. The successor of another VM may have filled a vacancy.
         has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
         return None if has_successor else unclaimed.block(untagged, 1)
     if rivals := rivals_for_part(context, member):

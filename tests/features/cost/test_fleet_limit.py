@@ -427,6 +427,20 @@ def test_untagged_vm_costs_no_working_vm(bare: int, asked: int) -> None:
     assert (web.sent("delete"), web.stalled) == ([], "UnknownMember")
 
 
+def test_untagged_vm_delays_no_saving() -> None:
+    """Without a surge, VMs get a cheaper size that fits the limit beside a VM without its tags that is above it."""
+    large = [pool | {"sizes": [LARGE]} for pool in pools(a=2, b=2)["pools"]]
+    web = PricedFleet(8, **pools() | {"pools": large}, update=quick(maxSurge=0, maxUnavailable=2))
+    web.edit(limits=None)
+    web.run(3)
+    web.by_hand(vm(1), TagChange(dict.fromkeys(web.vms[vm(1)].tags)))
+    web.limit(7)
+    web.run(3)
+    web.edit(pools=[large[0], large[1] | {"sizes": [SMALL]}])
+    web.run(30)
+    assert [found.size for found in web.vms.values()] == [LARGE, LARGE, SMALL, SMALL]
+
+
 def test_untagged_surplus_slot_holds_no_vacancy() -> None:
     """A slot gets a new VM at the limit, although the VM of a removed slot has lost its tags."""
     web = PricedFleet(4, replicas=4, identity={"keep": ["address"]})
