@@ -313,6 +313,7 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a substitute and loses nothing by it.
 
     If that pool has the fleet's whole surge, the others also lack their VMs that do not serve: they can get no successor meanwhile.
+    The VM that frees this surge can also be the substitute itself, if the one that it was created for serves.
     """
     own = one.others(one.pool, lambda at: at.serving)
     excused = one.others(one.pool, partial(_not_waited_for, one.fleet))
@@ -321,10 +322,12 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     had = {name: vm for moment in one.moments for name, vm in moment.members.items()}
     # The pass that takes a VM out may first remove the tag of the substitute that stays in its place.
     seen = (vm for moment in one.moments for name, vm in moment.members.items() if name in own)
-    if not any(vm.tags.get(tags.REPLACES) in had for vm in seen):
-        return 0
     limits = limits_of(one.fleet, None)
-    if not limits.missing and len(had) >= limits.wanted + limits.surge:
+    has_whole_surge = not limits.missing and len(had) >= limits.wanted + limits.surge
+    frees_surge = has_whole_surge and one.vm.tags.get(tags.REPLACES) in own
+    if not (frees_surge or any(vm.tags.get(tags.REPLACES) in had for vm in seen)):
+        return 0
+    if has_whole_surge:
         had = {
             name: vm for name, vm in had.items() if all(name in at.serving for at in one.moments)
         }
