@@ -87,15 +87,17 @@ def _refusal(
         each.name: each.count - len(context.members_of(each, staying))
         for each in context.fleet.pools
     }
-    if lacking[pool.name] <= 0 and not context.fleet.identity:
-        return None
-    untagged = context.members_of(pool, context.unclaimed)
-    if lacking[pool.name] <= len(untagged) and not context.fleet.identity:
-        # VMs without their tags count against creations, so none would follow. The successor of another VM may have filled a vacancy.
-        has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
-        return None if has_successor else unclaimed.block(untagged, 1)
-    if rivals := rivals_for_part(context, member):
-        return unclaimed.block(rivals, 1)
+    # A slot gets its own VM back, whatever the others have.
+    if not context.fleet.identity:
+        untagged = context.members_of(pool, context.unclaimed)
+        if lacking[pool.name] <= 0:
+            return None
+        if lacking[pool.name] <= len(untagged):
+            # VMs without their tags count against creations, so none would follow. The successor of another VM may fill a vacancy.
+            has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
+            return None if has_successor else unclaimed.block(untagged, 1)
+        if rivals := rivals_for_part(context, member):
+            return unclaimed.block(rivals, 1)
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]
     # A successor may be only where it keeps the promises, also if the VM is deleted first.

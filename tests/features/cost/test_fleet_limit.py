@@ -441,6 +441,20 @@ def test_untagged_vm_delays_no_saving() -> None:
     assert [found.size for found in web.vms.values()] == [LARGE, LARGE, SMALL, SMALL]
 
 
+def test_untagged_vm_delays_no_slot() -> None:
+    """A slot gets a new VM on request, although the VM of a removed slot has no tags and is above the limit."""
+    web = PricedFleet(4, replicas=4, identity={"keep": ["address"]}, update=quick(maxUnavailable=1))
+    web.edit(limits=None)
+    web.run(3)
+    web.by_hand(vm(4), TagChange(dict.fromkeys(web.vms[vm(4)].tags)))
+    web.limit(3)
+    web.edit(replicas=3)
+    web.run(3)
+    web.ask(vm(2))
+    web.run(10)
+    assert (web.names("delete"), web.names("create")) == ([vm(2)], [vm(5)])
+
+
 def test_untagged_surplus_slot_holds_no_vacancy() -> None:
     """A slot gets a new VM at the limit, although the VM of a removed slot has lost its tags."""
     web = PricedFleet(4, replicas=4, identity={"keep": ["address"]})
