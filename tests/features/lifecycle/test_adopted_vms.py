@@ -767,3 +767,16 @@ def test_adoption_waits_with_a_renamed_pool() -> None:
     web.edit(pools=[_pool("new", 4, NEW)], adopt=["anna"])
     web.run(60)
     assert (len(web.vms), sorted(web.names("delete"))) == (4, [vm(1), vm(2), vm(3)])
+
+
+def test_older_vm_fails_no_adoption_rollout() -> None:
+    """A VM that breaks while an adopted one awaits its replacement is repaired, and is no failure of the template."""
+    web = RunningFleet(
+        replicas=6, update=quick(), repair={"graceMinutes": 1, "actions": ["Replace"]}
+    )
+    create_by_hand(web, "anna", "1", image("0.9.0"))
+    web.edit(replicas=7, adopt=["anna"], adoptionPolicy="Replace")
+    web.region.make_unhealthy(vm(2))
+    web.missing = 1
+    web.until(lambda: vm(2) not in web.vms)
+    assert (web.rollout.state, web.rollout.failed) == ("Rolling", 0)
