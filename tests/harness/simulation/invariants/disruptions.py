@@ -324,7 +324,8 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     seen = (vm for moment in one.moments for name, vm in moment.members.items() if name in own)
     limits = limits_of(one.fleet, None)
     has_whole_surge = not limits.missing and len(had) >= limits.wanted + limits.surge
-    frees_surge = has_whole_surge and one.vm.tags.get(tags.REPLACES) in own
+    is_deleted = {record.action for record in one.disruption_records} == {Action.REPLACE}
+    frees_surge = has_whole_surge and is_deleted and one.vm.tags.get(tags.REPLACES) in own
     if not (frees_surge or any(vm.tags.get(tags.REPLACES) in had for vm in seen)):
         return 0
     if has_whole_surge:
