@@ -71,13 +71,13 @@ def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | 
     return _fleet(context).refused.get(member.name) or shortage(context)
 
 
-def rivals_for_part(context: PlanningContext, member: Member) -> list[Member]:
-    """Return the VMs without their tags that would take the part of a deleted VM, and leave no room for its successor."""
+def rivals_for_part(context: PlanningContext, member: Member, target: Pool) -> list[Member]:
+    """Return the VMs without their tags that would take the part of a deleted VM, and leave no room for one of ``target``."""
     if not (context.unclaimed and context.observed.costs):
         return []
     fleet = _fleet(context)
     freed = fleet.actual[member.name]
-    successor = fleet.terms.successor(context.pools[member.name], freed)
+    successor = fleet.terms.successor(target, freed)
     if not fleet.terms.excess(fleet.recorded - Counter([freed]) + Counter([successor])):
         return []
     kinds = ((vm, fleet.actual[vm.name]) for vm in context.unclaimed)

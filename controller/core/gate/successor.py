@@ -96,7 +96,7 @@ def _refusal(
             # VMs without their tags count against creations, so none would follow. The successor of another VM may fill a vacancy.
             has_successor = any(vm.instance.tags.get(REPLACES) == member.name for vm in staying)
             return None if has_successor else unclaimed.block(untagged, 1)
-        if rivals := rivals_for_part(context, member):
+        if rivals := rivals_for_part(context, member, _target(context, pool, reason)):
             return unclaimed.block(rivals, 1)
     lacking[pool.name] -= 1
     gone = [vm for vm in context.by_phase.live if vm.name in removed]

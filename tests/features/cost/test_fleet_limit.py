@@ -427,8 +427,8 @@ def test_untagged_vm_costs_no_working_vm(bare: int, asked: int) -> None:
     assert (web.sent("delete"), web.stalled) == ([], "UnknownMember")
 
 
-def test_untagged_vm_delays_no_saving() -> None:
-    """Without a surge, VMs get a cheaper size that fits the limit beside a VM without its tags that is above it."""
+def _saving_beside_untagged_vm() -> PricedFleet:
+    """Return a fleet without a surge that is above its limit by a VM without tags, and whose other pool gets a cheaper size."""
     large = [pool | {"sizes": [LARGE]} for pool in pools(a=2, b=2)["pools"]]
     web = PricedFleet(8, **pools() | {"pools": large}, update=quick(maxSurge=0, maxUnavailable=2))
     web.edit(limits=None)
@@ -437,8 +437,25 @@ def test_untagged_vm_delays_no_saving() -> None:
     web.limit(7)
     web.run(3)
     web.edit(pools=[large[0], large[1] | {"sizes": [SMALL]}])
+    return web
+
+
+def test_untagged_vm_delays_no_saving() -> None:
+    """Without a surge, VMs get a cheaper size that fits the limit beside a VM without its tags that is above it."""
+    web = _saving_beside_untagged_vm()
     web.run(30)
     assert [found.size for found in web.vms.values()] == [LARGE, LARGE, SMALL, SMALL]
+
+
+@pytest.mark.parametrize("command", ["pause", "undo"])
+def test_halted_saving_costs_no_working_vm(command: str) -> None:
+    """If that rollout is halted, a successor would get the earlier size, which does not fit, so no VM is deleted on request."""
+    web = _saving_beside_untagged_vm()
+    web.command(command)
+    web.run(5)
+    web.ask(vm(4))
+    web.run(10)
+    assert web.sent("delete") == []
 
 
 def test_untagged_vm_delays_no_slot() -> None:
