@@ -353,7 +353,7 @@ def _is_in_rollout(
     if progress.state is State.ROLLED_BACK:
         # A rollback has no state for its end.
         return is_created and any(_has_template(pool, one) for one in observed.owned)
-    return is_created or (progress.is_new and _has_template(pool, member))
+    return is_created or (progress.doubts_older_vms and _has_template(pool, member))
 
 
 def _has_template(pool: Pool, member: Member) -> bool:

@@ -316,10 +316,7 @@ def is_good_a_stand_in(context: PlanningContext, pool: Pool, progress: Progress)
 
 def is_new(member: Member, progress: Progress) -> bool:
     """Whether an up-to-date VM got its template in this rollout or rollback, so that it can show that this has failed."""
-    # A rollout for adopted VMs leaves the template as it is, so the VMs that had it before are old ones.
-    is_unedited = progress.good == progress.target and not progress.changes_image
-    is_for_adopted = bool(progress.baseline) and is_unedited and not progress.was_good_untried
-    return (progress.is_new and not is_for_adopted) or was_created(member, progress)
+    return progress.doubts_older_vms or was_created(member, progress)
 
 
 def was_created(member: Member, progress: Progress) -> bool:

@@ -166,6 +166,12 @@ class Progress:
         flags += ";c" * self.is_copy
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
+    @property
+    def doubts_older_vms(self) -> bool:
+        """Whether VMs from before ``first`` can fail. A rollout for adopted VMs changes no template, so for it they are old ones."""
+        is_changed = self.good != self.target or self.changes_image
+        return self.is_new and (is_changed or self.was_good_untried)
+
     def as_idle(self, *, is_new: bool) -> Progress:
         """Return the entry after a rollout was withdrawn. ``is_new``: the template of the spec is untried."""
         idle = Progress(self.key, self.target, State.IDLE, pause=self.pause, is_new=is_new)

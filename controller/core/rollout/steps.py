@@ -208,8 +208,15 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
     names = {*skipped(context, pool, progress), *_behind_last_proven(context, pool, progress)}
     left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
+    # An older VM that is up to date is neither replaced nor counted as failed, so it could stay down for good.
+    older_and_down = (
+        one
+        for one in members.updated(context, pool, progress)
+        if context.health[one.name] is Answer.NO and not members.is_new(one, progress)
+        if not disruption_blockers.is_off_on_purpose(context, one)
+    )
     others = (
-        _count_places(context, left_alone)
+        _count_places(context, (*left_alone, *older_and_down))
         + _unknown(context, pool, progress)
         + count_off(context, pool, progress)
     )

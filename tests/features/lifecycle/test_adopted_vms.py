@@ -769,14 +769,32 @@ def test_adoption_waits_with_a_renamed_pool() -> None:
     assert (len(web.vms), sorted(web.names("delete"))) == (4, [vm(1), vm(2), vm(3)])
 
 
-def test_older_vm_fails_no_adoption_rollout() -> None:
-    """A VM that breaks while an adopted one awaits its replacement is repaired, and is no failure of the template."""
-    web = RunningFleet(
-        replicas=6, update=quick(), repair={"graceMinutes": 1, "actions": ["Replace"]}
-    )
+def _replacing_an_adopted_vm(**spec: Any) -> RunningFleet:
+    """Return a fleet of six VMs that are two days old, whose spec has just asked to adopt and replace a seventh."""
+    web = RunningFleet(replicas=6, update=quick(20), **spec)
+    web.skip(2 * 24 * 60)
     create_by_hand(web, "anna", "1", image("0.9.0"))
     web.edit(replicas=7, adopt=["anna"], adoptionPolicy="Replace")
-    web.region.make_unhealthy(vm(2))
     web.missing = 1
+    return web
+
+
+@pytest.mark.parametrize("is_gone", [False, True])
+def test_older_vm_fails_no_adoption_rollout(*, is_gone: bool) -> None:
+    """An older VM that breaks during the rollout for an adopted one is repaired, and is no failure of the template."""
+    web = _replacing_an_adopted_vm(repair={"graceMinutes": 1, "actions": ["Replace"]})
+    if is_gone:
+        web.run(8)
+        web.by_hand("anna", SingleDelete())
+        web.run(3)
+    web.region.make_unhealthy(vm(2))
     web.until(lambda: vm(2) not in web.vms)
     assert (web.rollout.state, web.rollout.failed) == ("Rolling", 0)
+
+
+def test_older_vm_holds_no_adoption_rollout() -> None:
+    """Without repair, an adopted VM is replaced although an older VM with the template stays down."""
+    web = _replacing_an_adopted_vm()
+    web.region.make_unhealthy(vm(2))
+    web.settle("Done")
+    assert web.names("delete") == ["anna"]
