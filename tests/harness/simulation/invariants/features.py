@@ -346,7 +346,7 @@ def large_edits_are_approved(
     is_old_vm = isinstance(change.request, OldVmChange) and change.request.action in _TAKING
     is_removal = is_old_vm or "ScaleIn" in reasons.values()
     is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
-    if not is_removal or fleet.absent or world.approved(fleet):
+    if not is_removal or fleet.absent or world.approved(fleet) or _is_unedited(truth, fleet):
         return
     left = sum(map(_left_by_edit, fleet.pools))
     # VMs beyond what any spec or the load has wanted go without an edit. Only a daemon follows the load.
@@ -375,6 +375,13 @@ def large_edits_are_approved(
         had = min(had, max((sum(map(_left_by_edit, spec.pools)) for spec in since), default=had))
     if is_large_edit(had, left):
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
+
+
+def _is_unedited(truth: DisruptionChecker, fleet: Fleet) -> bool:
+    """Whether a spec is older than its scale set, which was deleted and created again. Then no VM is from before an edit."""
+    scale_set = truth.world.region.world.sets.get(fleet.ref.id.lower())
+    committed_at = truth.world.digests_now.get(fleet.spec_digest)
+    return bool(scale_set and committed_at is not None and committed_at < scale_set.created_at)
 
 
 def _last_approved(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
