@@ -378,7 +378,9 @@ def large_edits_are_approved(
 
 
 def _is_unedited(truth: DisruptionChecker, fleet: Fleet) -> bool:
-    """Whether a spec is older than its scale set, which was deleted and created again. Then no VM is from before an edit."""
+    """Whether a spec is older than its scale set, so that no VM is from before an edit. The old VMs of a migration may be."""
+    if fleet.migration:
+        return False
     scale_set = truth.world.region.world.sets.get(fleet.ref.id.lower())
     committed_at = truth.world.digests_now.get(fleet.spec_digest)
     return bool(scale_set and committed_at is not None and committed_at < scale_set.created_at)
