@@ -25,7 +25,7 @@ from controller.core.model.hooks import HookCall, HookPhase
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import REPLACES
 from controller.core.protection import disruption_blockers, limits
-from controller.core.rollout import in_place, members, skipped_sizes
+from controller.core.rollout import in_place, members, outage, skipped_sizes
 from controller.core.rollout.progress import State
 from controller.core.scaling import scaling
 from controller.core.stateful.names import has_surplus_slot
@@ -208,19 +208,24 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many new VMs must serve in the present step. VMs that the rollout leaves alone are not waited for."""
     names = {*skipped(context, pool, progress), *_behind_last_proven(context, pool, progress)}
     left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
-    # An older VM that is up to date is neither replaced nor counted as failed, so it could stay down for good.
-    older_and_down = (
-        one
-        for one in members.updated(context, pool, progress)
-        if context.health[one.name] is Answer.NO and not members.is_new(one, progress)
-        if not disruption_blockers.is_off_on_purpose(context, one)
-    )
     others = (
-        _count_places(context, (*left_alone, *older_and_down))
+        _count_places(context, (*left_alone, *_older_and_down(context, pool, progress)))
         + _unknown(context, pool, progress)
         + count_off(context, pool, progress)
     )
     return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
+
+
+def _older_and_down(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+    """Return the up-to-date VMs that may stay down for good: they cannot fail, no repair has begun, and it is no outage."""
+    marked = {name for name, record in context.disruption_records.items() if not record.waits}
+    down = [
+        vm
+        for vm in members.updated(context, pool, progress)
+        if context.health[vm.name] is Answer.NO and not members.is_new(vm, progress)
+        if vm.name not in marked and not disruption_blockers.is_off_on_purpose(context, vm)
+    ]
+    return [] if down and outage.affects_old_vms(context, pool) else down
 
 
 def _behind_last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> set[str]:

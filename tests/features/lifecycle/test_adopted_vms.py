@@ -16,6 +16,7 @@ from controller.core.model.steps import Delete
 from controller.core.plan import observe_context
 from controller.core.protection import approval_tokens
 from controller.core.rollout import control
+from controller.core.rollout.progress import parse_progress
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
@@ -798,3 +799,39 @@ def test_older_vm_holds_no_adoption_rollout() -> None:
     web.region.make_unhealthy(vm(2))
     web.settle("Done")
     assert web.names("delete") == ["anna"]
+
+
+def _dropping_a_size(**spec: Any) -> RunningFleet:
+    """Return a fleet of six VMs that are two days old, and of which only the first has the size that has just left the spec."""
+    web = RunningFleet(replicas=1, **spec)
+    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=6)
+    web.converge()
+    web.skip(2 * 24 * 60)
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.missing = 6
+    return web
+
+
+def test_repair_of_older_vm_starts_no_bake() -> None:
+    """The last bake time begins with the successor of the last outdated VM, although an older VM was repaired before."""
+    closed = {"deny": [{"from": "2020-01-01", "until": "2040-01-01"}]}
+    repair = {"graceMinutes": 1, "actions": ["Replace"]}
+    web = _dropping_a_size(
+        update=quick(30, windows=closed), repair=repair, drain={"timeoutMinutes": 1}
+    )
+    web.region.make_unhealthy(vm(5))
+    web.run(60)
+    web.edit(update=quick(30))
+    web.until(lambda: vm(8) in web.serving)
+    web.run(25)
+    assert vm(1) in web.serving
+
+
+def test_outage_of_older_vms_passes_no_step() -> None:
+    """A bake time does not pass while most of the VMs that were up to date before the rollout are down."""
+    web = _dropping_a_size(update=quick(20))
+    web.run(10)
+    for serial in range(2, 7):
+        web.region.make_unhealthy(vm(serial))
+    web.run(40)
+    assert [entry.step for entry in parse_progress(web.tags[tags.ROLLOUT]).values()] == [1]
