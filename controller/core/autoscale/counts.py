@@ -28,8 +28,9 @@ from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.pools import assign_with_role, read_pools
 from controller.core.model.serials import read_open_serials, serial_of
 from controller.core.model.unclaimed import find_unclaimed
+from controller.core.protection.locks import scale_set_deletion_lock
 from controller.core.rollout.progress import key_of_pool
-from controller.spec.values import WantedCount
+from controller.spec.values import Action, WantedCount
 from providers.base import PowerState
 
 if TYPE_CHECKING:
@@ -322,9 +323,11 @@ def _count(
 
 def _doubled(fleet: Fleet, observed: Observed, members: Sequence[Member]) -> set[str]:
     """Return the VMs whose place another one has."""
-    replaced = disruption_records.records_by_name(observed).keys() & {
-        one.instance.tags.get(tags.REPLACES) for one in members
-    }
+    records = disruption_records.records_by_name(observed)
+    if scale_set_deletion_lock(fleet.ref, observed.locks or ()):
+        # Restarts then have no additional VM. A former one would lower the share of a migration, which ends their marks again.
+        records = {name: one for name, one in records.items() if one.action is Action.REPLACE}
+    replaced = records.keys() & {one.instance.tags.get(tags.REPLACES) for one in members}
     if fleet.grows_after_zone_loss:
         named = {one.name: one.instance.tags.get(tags.SUBSTITUTE_FOR, "") for one in members}
         # Of a VM and all its substitutes, one counts.

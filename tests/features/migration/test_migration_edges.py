@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.model import tags
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation
 from providers.operations import SingleDelete
@@ -455,3 +456,16 @@ def test_empty_pool_hides_no_stall() -> None:
     fleet.edit(**pools(NEW, a=2, b=1))
     fleet.run(30)
     assert fleet.stalled == "InstancesStopped"
+
+
+def test_restarts_under_a_new_lock_end() -> None:
+    """Restarts whose additional VMs exist when the resource group is locked are carried out, and the migration is stalled."""
+    fleet = MigratingFleet(4, update=quick(maxSurge=2, maxUnavailable=1))
+    fleet.until(lambda: fleet.serving)
+    fleet.missing = 4
+    fleet.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
+    fleet.until(lambda: any(tags.REPLACES in found.tags for found in fleet.vms.values()))
+    group = fleet.fleet.ref.id.partition("/providers/")[0]
+    fleet.region.add_lock(LockLevel.CAN_NOT_DELETE, group)
+    fleet.run(40)
+    assert (sorted(fleet.names("restart")), fleet.stalled) == ([vm(1), vm(2)], "Locked")
