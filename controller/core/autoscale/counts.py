@@ -62,8 +62,16 @@ def with_counts(fleet: Fleet, observed: Observed) -> Fleet:
 
 def new_vms(fleet: Fleet, observed: Observed) -> share.NewVms:
     """Count the VMs of a migrating fleet that has all its replicas."""
-    members, existing = _active(fleet, observed), count_members(fleet, observed)
-    present = {vm.name for vm in members} - _doubled(fleet, observed, members)
+    members = _active(fleet, observed)
+    doubled = _doubled(fleet, observed, members)
+    if scale_set_deletion_lock(fleet.ref, observed.locks or ()):
+        # Restarts then have no additional VM. A former one would lower the share, which ends their marks again.
+        records = disruption_records.records_by_name(observed).items()
+        doubled -= {name for name, record in records if record.action is not Action.REPLACE}
+    stored = _entries(fleet, observed, members, stored_text(observed))
+    pools = _pool_names(fleet, observed, members, stored)
+    existing = Counter(pool for name, pool in pools.items() if name not in doubled)
+    present = {vm.name for vm in members} - doubled
     return share.NewVms(
         kept={pool.name: min(pool.count, existing[pool.name]) for pool in fleet.pools},
         present=min(fleet.count, len(present)),
@@ -311,23 +319,28 @@ def _assigned(
 def _count(
     fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
 ) -> Counter[str]:
-    pools = {one.name: one.pool or "" for one in members}
-    if not set(pools.values()) <= {pool.name for pool in fleet.pools}:
-        assigned = _assigned(fleet, observed, members, stored)
-        pools = {name: pool.name for name, pool in assigned.items()}
-    doubled = _doubled(fleet, observed, members)
-    return Counter(
-        pools[one.name] for one in members if one.name in pools and one.name not in doubled
+    pools, doubled = (
+        _pool_names(fleet, observed, members, stored),
+        _doubled(fleet, observed, members),
     )
+    return Counter(pool for name, pool in pools.items() if name not in doubled)
+
+
+def _pool_names(
+    fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
+) -> dict[str, str]:
+    """Return the name of the pool of each VM that has one."""
+    tagged = {one.name: one.pool or "" for one in members}
+    if set(tagged.values()) <= {pool.name for pool in fleet.pools}:
+        return tagged
+    return {name: pool.name for name, pool in _assigned(fleet, observed, members, stored).items()}
 
 
 def _doubled(fleet: Fleet, observed: Observed, members: Sequence[Member]) -> set[str]:
     """Return the VMs whose place another one has."""
-    records = disruption_records.records_by_name(observed)
-    if scale_set_deletion_lock(fleet.ref, observed.locks or ()):
-        # Restarts then have no additional VM. A former one would lower the share of a migration, which ends their marks again.
-        records = {name: one for name, one in records.items() if one.action is Action.REPLACE}
-    replaced = records.keys() & {one.instance.tags.get(tags.REPLACES) for one in members}
+    replaced = disruption_records.records_by_name(observed).keys() & {
+        one.instance.tags.get(tags.REPLACES) for one in members
+    }
     if fleet.grows_after_zone_loss:
         named = {one.name: one.instance.tags.get(tags.SUBSTITUTE_FOR, "") for one in members}
         # Of a VM and all its substitutes, one counts.

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import manager, tags
-from providers.base import PowerOperation, TagChange
+from providers.base import LockLevel, PowerOperation, TagChange
 from providers.simulated.world.scenario import ForeignInstance
 from tests.harness.crash import Crash, CrashingProvider, When
 from tests.harness.running_fleet import NEW, SIZES, quick, template
@@ -366,3 +366,14 @@ def test_untagged_vm_hides_no_series() -> None:
         web.edit(pools=[scaled, pool("b", replicas=replicas)])
         web.run(4)
     assert (len(web.names("delete")), web.plan.awaits_approval) == (9, True)
+
+
+def test_locked_helpers_raise_no_count() -> None:
+    """The additional VMs of restarts are not taken for demand when a locked fleet gets ``autoscale`` and its metric is unknown."""
+    web = ScalingFleet(None, replicas=6, update=quick(maxSurge=2, maxUnavailable=1))
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("create"))
+    web.region.add_lock(LockLevel.CAN_NOT_DELETE, web.fleet.ref.id.partition("/providers/")[0])
+    web.edit(replicas=None, autoscale=autoscale())
+    web.run(1)
+    assert web.plan.desired == 6
