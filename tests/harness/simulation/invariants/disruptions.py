@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
@@ -291,11 +292,13 @@ def _waiting_for_its_surge(one: Disruption) -> set[str]:
     """
     limits, moment = limits_of(one.fleet, one.pool), one.moments[-1]
     own = {name: vm for name, vm in moment.members.items() if pool_of(one.fleet, vm) is one.pool}
-    has_successor = any(
-        own[name].tags.get(tags.REPLACES) == one.vm.name for name in own.keys() & moment.serving
-    )
-    has_promise = (one.fleet.quorum or one.pool.spare_in_force) and not one.fleet.identity
-    if limits.missing or not (has_promise and has_successor):
+    serving = (own[name] for name in own.keys() & moment.serving)
+    successors = [vm for vm in serving if vm.tags.get(tags.REPLACES) == one.vm.name]
+    is_proven = any(version_of(vm) == version_in(one.pool) for vm in successors)
+    # ``maxSkew`` can tie the last VM of a pool to its zone, too. That is accepted only if the successor is up to date.
+    has_promise = one.fleet.quorum or one.pool.spare_in_force
+    in_zone = Counter(vm.zone for vm in own.values())
+    if limits.missing or one.fleet.identity or not successors:
         return set()
     if len(own) < limits.wanted + limits.surge:
         return set()
@@ -305,6 +308,7 @@ def _waiting_for_its_surge(one: Disruption) -> set[str]:
         for name, vm in own.items()
         if vm.life.phase is Phase.DEGRADED and name not in moment.serving
         if name not in replaced and vm.zone != one.vm.zone
+        if has_promise or (is_proven and in_zone[vm.zone] == 1)
         if one.fleet.update.rolling and version_of(vm) != version_in(one.pool)
     }
 
