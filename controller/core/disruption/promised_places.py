@@ -128,12 +128,18 @@ def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> 
 
 
 def _can_free_surge(context: PlanningContext, pool: Pool) -> bool:
-    """Whether the successors serve or start, and at most half of a pool is unknown. Otherwise no step of a rollout could end."""
+    """Whether the successors are up to date and serve or start, and at most half of a pool is unknown. Otherwise no step could end."""
     successors = (context.availability[vm.name] for vm in _successors(context).values())
     own = context.members_of(pool, context.by_phase.active)
     unknown = sum(context.availability[vm.name].is_unknown for vm in own)
     work = all(state.is_available or state.is_starting for state in successors)
-    return work and 2 * unknown <= pool.count
+    return work and 2 * unknown <= pool.count and not _has_outdated_successor(context, pool)
+
+
+def _has_outdated_successor(context: PlanningContext, pool: Pool) -> bool:
+    """Whether a successor is itself to be replaced by the rollout. It shows nothing about the template of the next VM."""
+    own = context.members_of(pool, _successors(context).values())
+    return any(vm in advance.all_outdated(context) for vm in own)
 
 
 def waits_for_serving_surge(context: PlanningContext, member: Member, reason: Reason) -> bool:

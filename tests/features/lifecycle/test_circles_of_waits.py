@@ -1261,6 +1261,18 @@ def test_marked_vms_do_not_keep_each_other() -> None:
     assert sorted(web.zones.values()) == [2, 3, 3]
 
 
+def test_outdated_successor_costs_no_serving_vm() -> None:
+    """If the successor that has the surge is outdated too, the silent VM goes first, and four VMs go on serving."""
+    web = RunningFleet(replicas=4, update=quick(0, maxSurge=1))
+    web.edit(NEW)
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.edit("3.0.0")
+    web.settle("Done")
+    assert web.names("delete")[0] == vm(3)
+    assert (web.images, len(web.zones)) == ({"3.0.0": 4}, 3)
+
+
 def test_silent_vm_waits_for_a_shared_surge() -> None:
     """A silent VM that `spare: Zone` needs also waits if two pools have used up the surge together."""
 
