@@ -319,10 +319,8 @@ def _assigned(
 def _count(
     fleet: Fleet, observed: Observed, members: Sequence[Member], stored: Mapping[str, PoolCount]
 ) -> Counter[str]:
-    pools, doubled = (
-        _pool_names(fleet, observed, members, stored),
-        _doubled(fleet, observed, members),
-    )
+    pools = _pool_names(fleet, observed, members, stored)
+    doubled = _doubled(fleet, observed, members)
     return Counter(pool for name, pool in pools.items() if name not in doubled)
 
 

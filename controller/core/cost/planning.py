@@ -72,7 +72,11 @@ def replacement_obstacle(context: PlanningContext, member: Member) -> Blocked | 
 
 
 def rivals_for_part(context: PlanningContext, member: Member, target: Pool) -> list[Member]:
-    """Return the VMs without their tags that would take the part of a deleted VM, and leave no room for one of ``target``."""
+    """Return the VMs without their tags that would take the part of the limits which the deletion of ``member`` frees.
+
+    There are none if its successor fits anyway. ``target`` is its pool, with the sizes that this successor would get.
+    A VM that still names a pool takes a part only there.
+    """
     if not (context.unclaimed and context.observed.costs):
         return []
     fleet = _fleet(context)

@@ -63,14 +63,17 @@ def with_joined(
     present = (vm for vm in own if vm.owned or vm.pool not in left_out)
     formers = ((vm, removed.get(key_of_pool(vm.pool or ""))) for vm in present)
     joining = [vm for vm, former in formers if former and is_due(vm, former)]
-    joining += late_and_outdated(context, pool, stored)
+    joining += _late_and_outdated(context, pool, stored)
     return skipped_sizes.with_joining(context, pool, progress, joining) if joining else progress
 
 
-def late_and_outdated(
+def _late_and_outdated(
     context: PlanningContext, pool: Pool, stored: Mapping[str, Progress]
 ) -> list[Member]:
-    """Return the new VMs of a removed pool without an entry that differ from this one. No person has had time to resize them."""
+    """Return the outdated VMs whose creation arrived after their pool had left the spec and lost its entry.
+
+    Their serial numbers are still open, so they are too new for a person to have resized them.
+    """
     if context.open_serials.closed:
         return []
     new = (vm for vm in members.active(context, pool) if context.open_serials.is_open(vm.name))
@@ -82,8 +85,11 @@ def late_and_outdated(
 def is_merged(
     context: PlanningContext, pool: Pool, idle: Progress, stored: Mapping[str, Progress]
 ) -> bool:
-    """Whether joining VMs start a rollout in an idle pool. The template of a late one does not have older VMs replaced."""
-    late = late_and_outdated(context, pool, stored)
+    """Whether joining VMs start a rollout in an idle pool.
+
+    Those of an unlisted size do. A late one with another template does only if no other VM is outdated: all would be replaced.
+    """
+    late = _late_and_outdated(context, pool, stored)
     others = (vm for vm in members.active(context, pool) if vm not in late)
     are_only_outdated = bool(late) and not any(members.is_outdated(pool, vm) for vm in others)
     return bool(idle.skipped) or are_only_outdated
