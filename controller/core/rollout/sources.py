@@ -197,7 +197,7 @@ def _allowed(
     room = max(
         0,
         steps.allowed(context.fleet, pool, progress)
-        + steps.count_off(context, pool, progress)
+        + steps.count_out_of_service(context, pool, progress)
         - new,
     )
     if not _is_stopped(context, progress):

@@ -84,7 +84,7 @@ def allowed(fleet: Fleet, pool: Pool, progress: Progress) -> int:
 def may_change(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     """Return how many outdated VMs may be changed now or are being changed, by the step of the rollout."""
     outdated = members.outdated(context, pool, progress)
-    others = _unknown(context, pool, progress) + count_off(context, pool, progress)
+    others = _unknown(context, pool, progress) + count_out_of_service(context, pool, progress)
     kept = _reachable(context, pool) - others - allowed(context.fleet, pool, progress)
     if kept <= 0:
         return len(outdated)
@@ -193,8 +193,14 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
     return skipped_sizes.as_done(context, pool, progress) if is_done else progress
 
 
+def count_out_of_service(context: PlanningContext, pool: Pool, progress: Progress) -> int:
+    """Count the up-to-date VMs that will not serve by themselves. They prove nothing, so others take their places in a step."""
+    down = _older_and_down(context, pool, progress)
+    return count_off(context, pool, progress) + _count_places(context, down)
+
+
 def count_off(context: PlanningContext, pool: Pool, progress: Progress) -> int:
-    """Count the new VMs that a person has switched off. They prove nothing, so others take their places in a step."""
+    """Count the up-to-date VMs that a person has switched off."""
     off = (
         one
         for one in members.updated(context, pool, progress)
@@ -209,9 +215,9 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     names = {*skipped(context, pool, progress), *_behind_last_proven(context, pool, progress)}
     left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
     others = (
-        _count_places(context, (*left_alone, *_older_and_down(context, pool, progress)))
+        _count_places(context, left_alone)
         + _unknown(context, pool, progress)
-        + count_off(context, pool, progress)
+        + count_out_of_service(context, pool, progress)
     )
     return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
 

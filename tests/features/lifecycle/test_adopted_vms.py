@@ -835,3 +835,20 @@ def test_outage_of_older_vms_passes_no_step() -> None:
         web.region.make_unhealthy(vm(serial))
     web.run(40)
     assert [entry.step for entry in parse_progress(web.tags[tags.ROLLOUT]).values()] == [1]
+
+
+@pytest.mark.parametrize("members", [1, 2])
+def test_older_vm_leaves_its_place(members: int) -> None:
+    """If the only VM that was up to date before a rollout stays down, another takes its place in the first step, and bakes."""
+    web = RunningFleet(replicas=5, update=quick(steps=[{"members": members, "bakeMinutes": 30}]))
+    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=6)
+    web.converge()
+    web.skip(2 * 24 * 60)
+    web.region.make_unhealthy(vm(6))
+    web.run(120)
+    web.forget()
+    web.missing = 1
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.run(25)
+    assert len(web.sent("create")) == members
+    web.until(lambda: web.rollout.state == "Done")
