@@ -113,6 +113,7 @@ class DisruptionChecker(InvariantChecker):
         before_update: The fleet at the last observation before the change in place of each VM.
         updated_while_down: The VMs that did not work at the last observation before their change in place.
         seen_unhealthy: Those that did not work at some observation.
+        created_with: The digest of the spec for which each VM was created.
         began_to_work: When each VM that has worked at some time was created.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         workers_scaled_in: The workers that a scale-in has deleted while all VMs in the fullest zone of their pool were busy.
@@ -139,6 +140,7 @@ class DisruptionChecker(InvariantChecker):
         self.updated_while_down: set[str] = set()
         self.seen_unhealthy: set[str] = set()
         self.last_unhealthy: set[str] = set()
+        self.created_with: dict[str, str] = {}
         self.began_to_work: dict[str, float] = {}
         self.images_that_worked: set[tuple[str, str]] = set()
         self.images_not_tried: set[tuple[str, str]] = set()
@@ -644,6 +646,8 @@ class DisruptionChecker(InvariantChecker):
         super()._applied(process, change, before)
         if change.verb == "create" and all(vm.name != change.names[0] for vm in before):
             self._forget_earlier_vm(change.names[0])
+            fleet = change.intent and change.intent.fleet
+            self.created_with[change.names[0]] = fleet.spec_digest if fleet else ""
             if self.record(change.ref, change.names[0]):
                 self.world.report_all("I41", features.new_vm_finds_data(self, change))
         if change.ref.name in self.wiped and tags.SERIALS not in self.tags_of(change.ref):

@@ -316,7 +316,8 @@ def _waiting_for_its_surge(one: Disruption) -> set[str]:
 def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
     """For the fleet (None), count the VMs that other pools lack. They keep no VM whose own pool has a substitute and loses nothing by it.
 
-    If that pool has the fleet's whole surge, the others also lack their VMs that do not serve: they can get no successor meanwhile.
+    If that pool has the fleet's whole surge, the others also lack their VMs that do not serve, unless these are still being created:
+    they can get no successor meanwhile.
     The VM that frees this surge can also be the substitute itself, if the one that it was created for serves.
     """
     own = one.others(one.pool, lambda at: at.serving)
@@ -334,7 +335,9 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
         return 0
     if has_whole_surge:
         had = {
-            name: vm for name, vm in had.items() if all(name in at.serving for at in one.moments)
+            name: vm
+            for name, vm in had.items()
+            if all(name in at.serving or _is_being_created(at, name) for at in one.moments)
         }
     created = [vm for vm in had.values() if vm.life.phase is not Phase.CREATE_FAILED]
     return sum(
@@ -342,6 +345,11 @@ def _lacking_elsewhere(one: Disruption, pool: Pool | None) -> int:
         for other in one.fleet.pools
         if other is not one.pool
     )
+
+
+def _is_being_created(moment: Moment, name: str) -> bool:
+    vm = moment.members.get(name)
+    return vm is not None and vm.life.phase in {Phase.CREATING, Phase.PROVISIONING_OS}
 
 
 def _early(truth: DisruptionChecker, one: Disruption) -> int:

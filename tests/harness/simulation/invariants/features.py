@@ -378,12 +378,9 @@ def large_edits_are_approved(
 
 
 def _is_unedited(truth: DisruptionChecker, fleet: Fleet) -> bool:
-    """Whether a spec is older than its scale set, so that no VM is from before an edit. The old VMs of a migration may be."""
-    if fleet.migration:
-        return False
-    scale_set = truth.world.region.world.sets.get(fleet.ref.id.lower())
-    committed_at = truth.world.digests_now.get(fleet.spec_digest)
-    return bool(scale_set and committed_at is not None and committed_at < scale_set.created_at)
+    """Whether all VMs were created for this very spec, so that none is from before an edit. The old VMs of a migration may be."""
+    digests = {truth.created_with.get(vm.name) for vm in truth.members(fleet.ref)}
+    return not fleet.migration and digests == {fleet.spec_digest}
 
 
 def _last_approved(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
