@@ -504,7 +504,9 @@ def _may_not_replace(it: Situation) -> bool:
         for pool in it.fleet.pools
         if (progress := it.now.rollout(pool)) and progress.state is State.ROLLED_BACK
     )
-    has_work = it.outdated or any(restarted) or any(to_roll_back)
+    # Without the earlier template, no process can tell that a change in place lacks only its last tag.
+    is_cut_off = it.world.may_lack_templates and any(map(is_being_updated, it.now.members.values()))
+    has_work = it.outdated or any(restarted) or any(to_roll_back) or is_cut_off
     return it.fleet.update.replace == "Never" and bool(has_work)
 
 
