@@ -146,6 +146,8 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         successor is not None
         and context.health[successor] is Answer.YES
         and one.effect < Effect.HALTS
+        # Otherwise the successor has filled a vacancy, and the work needs another one.
+        and context.surplus()[context.pools[one.member.name].name] > 0
     )
     return (
         not (continues and has_begun),

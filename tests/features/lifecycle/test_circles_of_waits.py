@@ -1306,3 +1306,28 @@ def test_vms_joining_edited_pool_get_replaced(images: list[str], *, had_vm: bool
     web.edit(pools=[large | {"replicas": 2}])
     web.converge(60)
     assert {found.size for found in web.vms.values()} == {"Standard_E2s_v5"}
+
+
+def test_successor_in_vacancy_takes_no_turn() -> None:
+    """A voter whose earlier successor has filled a vacancy lets the replacement end that has the surge, since it needs that too."""
+    web = Web(quorum={}, update=quick(0, maxSurge=1, maxUnavailable=1), **pools(a=2, b=1))
+    web.missing = 2
+    web.fill(web.vms[vm(1)].zone)
+    web.edit(**pools(a=4, b=1))
+    web.run(10)
+    spec = pools(a=2, b=1)
+    web.edit(**spec)
+    web.converge()
+    in_vacancy = max(web.vms)
+    web.forget()
+    spec["pools"][1]["template"] = template(NEW)
+    web.edit(**spec)
+    web.until(lambda: web.sent("create"))
+    successor = max(web.vms)
+    set_health(web, successor, Health.INITIALIZING)
+    web.ask(vm(1))
+    web.run(3)
+    web.by_hand(in_vacancy, TagChange({tags.REPLACES: vm(1)}))
+    set_health(web, successor, Health.HEALTHY)
+    web.until(lambda: vm(3) not in web.vms, minutes=15)
+    assert vm(1) in web.serving
