@@ -712,7 +712,7 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
     found: dict[str, Member] = {}
     # Beyond the surplus, a tag is from an earlier replacement that was not completed. A vacancy hides a surplus VM.
     surplus = context.surplus()
-    surplus.update(pool for pool, _ in read_vacated(context.observed).had.elements())
+    surplus.update(pool for pool, _ in _maybe_vacant(context, replaced).elements())
     # A drained VM keeps its successor when another one is marked. Otherwise that mark would undo the drain, again and again.
     drained = {name for name, record in context.disruption_records.items() if record.has_no_traffic}
     newest_first = reversed(context.by_phase.active)
@@ -725,6 +725,18 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
             found[old] = member
             surplus[pool.name] -= 1
     return found
+
+
+def _maybe_vacant(context: PlanningContext, replaced: Collection[str]) -> Counts:
+    """Count the recorded places that no VM has taken which stays there whatever becomes of the ``replaced`` ones."""
+    had = read_vacated(context.observed).had
+    settled = (
+        vm
+        for vm in (context.by_phase.active if had else ())
+        if vm.name not in replaced and vm.instance.tags.get(tags.REPLACES) not in replaced
+        if vm.name not in context.lost
+    )
+    return had - _count(context, settled)
 
 
 def succeeded_by_others(context: PlanningContext, names: Collection[str]) -> set[str]:

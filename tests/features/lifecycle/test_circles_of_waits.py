@@ -1331,3 +1331,26 @@ def test_successor_in_vacancy_takes_no_turn() -> None:
     set_health(web, successor, Health.HEALTHY)
     web.until(lambda: vm(3) not in web.vms, minutes=15)
     assert vm(1) in web.serving
+
+
+def test_filled_vacancy_makes_no_successor() -> None:
+    """When its successor is refused, a voter stays in its zone, although a VM in another one was once created for it."""
+    web = Web(quorum={}, update=quick(0, maxSurge=1, maxUnavailable=1))
+    web.missing = 2
+    web.fill(web.vms[vm(1)].zone)
+    web.edit(replicas=5)
+    web.run(10)
+    web.edit(replicas=3)
+    web.converge()
+    web.forget()
+    _, replaced_first, in_vacancy = sorted(web.vms)
+    web.ask(replaced_first)
+    web.until(lambda: web.sent("create"))
+    (successor,) = web.names("create")
+    set_health(web, successor, Health.INITIALIZING)
+    web.ask(vm(1))
+    web.until(lambda: len(web.sent("create")) == 2)
+    web.by_hand(in_vacancy, TagChange({tags.REPLACES: vm(1)}))
+    set_health(web, successor, Health.HEALTHY)
+    web.run(20)
+    assert vm(1) in web.serving
