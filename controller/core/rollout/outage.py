@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
 
 OUTAGE_PERCENT = 20
-_LONGEST_OUTAGE_OF_ONE = timedelta(hours=1)
+LONGEST_OUTAGE_OF_ONE = timedelta(hours=1)
 """A single VM that is down for longer, beside others that serve, has a problem of its own."""
 _DOWN = frozenset({Phase.UNHEALTHY, Phase.FAILED, Phase.STOPPED})
 
@@ -107,7 +107,7 @@ def _has_outage(context: PlanningContext, group: Sequence[Member]) -> bool:
         old = {name for name in old if context.availability[name].phase is not Phase.STOPPED}
         down = [vm for vm in down if vm.name in old]
     is_alone = len(down) == 1 and any(context.health[name] is Answer.YES for name in old)
-    if is_alone and context.now >= context.since(down[0]) + _LONGEST_OUTAGE_OF_ONE:
+    if is_alone and context.now >= context.since(down[0]) + LONGEST_OUTAGE_OF_ONE:
         return False
     return 100 * len(down) > OUTAGE_PERCENT * len(old)
 

@@ -194,8 +194,9 @@ def after_steps(context: PlanningContext, pool: Pool, progress: Progress) -> Pro
 
 
 def count_out_of_service(context: PlanningContext, pool: Pool, progress: Progress) -> int:
-    """Count the up-to-date VMs that will not serve by themselves. They prove nothing, so others take their places in a step."""
-    down = _older_and_down(context, pool, progress)
+    """Count the up-to-date VMs that are switched off, or older and down for long. Others take their places in a step."""
+    long_ago = context.now - outage.LONGEST_OUTAGE_OF_ONE
+    down = (vm for vm in _older_and_down(context, pool, progress) if context.since(vm) <= long_ago)
     return count_off(context, pool, progress) + _count_places(context, down)
 
 
@@ -215,9 +216,9 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     names = {*skipped(context, pool, progress), *_behind_last_proven(context, pool, progress)}
     left_alone = (one for one in members.outdated(context, pool, progress) if one.name in names)
     others = (
-        _count_places(context, left_alone)
+        _count_places(context, (*left_alone, *_older_and_down(context, pool, progress)))
         + _unknown(context, pool, progress)
-        + count_out_of_service(context, pool, progress)
+        + count_off(context, pool, progress)
     )
     return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
 

@@ -21,7 +21,7 @@ from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
-from providers.base import InstallExtension, InstanceRequest, PowerOperation, Priority
+from providers.base import Health, InstallExtension, InstanceRequest, PowerOperation, Priority
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import (
     BadTemplate,
@@ -44,6 +44,7 @@ from tests.harness.running_fleet import (
     vm,
 )
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
+from tests.harness.tangled_fleet import set_health
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -852,3 +853,20 @@ def test_older_vm_leaves_its_place(members: int) -> None:
     web.run(25)
     assert len(web.sent("create")) == members
     web.until(lambda: web.rollout.state == "Done")
+
+
+@pytest.mark.parametrize("budget", [{"maxSurge": 1}, {"maxSurge": 0, "maxUnavailable": 2}])
+def test_short_failure_widens_no_step(budget: dict[str, int]) -> None:
+    """If the older VM that fills a step is unhealthy for two minutes, no other VM gets the new size."""
+    web = RunningFleet(replicas=9, update=quick(600, **budget))
+    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=10)
+    web.converge()
+    web.skip(30)
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.run(5)
+    web.forget()
+    set_health(web, vm(10), Health.UNHEALTHY)
+    web.run(3)
+    set_health(web, vm(10), Health.HEALTHY)
+    web.run(20)
+    assert not web.sent("create", "delete")
