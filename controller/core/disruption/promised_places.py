@@ -728,13 +728,15 @@ def _successors(context: PlanningContext) -> Mapping[str, Member]:
 
 
 def _maybe_vacant(context: PlanningContext, replaced: Collection[str]) -> Counts:
-    """Count the recorded places that no VM has taken which stays there whatever becomes of the ``replaced`` ones."""
+    """Count the recorded places that may still be empty. A ``replaced`` VM fills none, nor does a successor in its domain."""
     had = read_vacated(context.observed).had
+    vms = context.by_phase.active if had else ()
+    places = {vm.name: _place(context, vm) for vm in vms if vm.name in replaced}
     settled = (
         vm
-        for vm in (context.by_phase.active if had else ())
-        if vm.name not in replaced and vm.instance.tags.get(tags.REPLACES) not in replaced
-        if vm.name not in context.lost
+        for vm in vms
+        if vm.name not in replaced and vm.name not in context.lost
+        if places.get(vm.instance.tags.get(tags.REPLACES, "")) != _place(context, vm)
     )
     return had - _count(context, settled)
 

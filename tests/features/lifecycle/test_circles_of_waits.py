@@ -1333,7 +1333,8 @@ def test_successor_in_vacancy_takes_no_turn() -> None:
     assert vm(1) in web.serving
 
 
-def test_filled_vacancy_makes_no_successor() -> None:
+@pytest.mark.parametrize("is_newest", [False, True])
+def test_filled_vacancy_makes_no_successor(*, is_newest: bool) -> None:
     """When its successor is refused, a voter stays in its zone, although a VM in another one was once created for it."""
     web = Web(quorum={}, update=quick(0, maxSurge=1, maxUnavailable=1))
     web.missing = 2
@@ -1343,14 +1344,14 @@ def test_filled_vacancy_makes_no_successor() -> None:
     web.edit(replicas=3)
     web.converge()
     web.forget()
-    _, replaced_first, in_vacancy = sorted(web.vms)
-    web.ask(replaced_first)
+    _, second, third = sorted(web.vms)
+    web.ask(third if is_newest else second)
     web.until(lambda: web.sent("create"))
     (successor,) = web.names("create")
     set_health(web, successor, Health.INITIALIZING)
     web.ask(vm(1))
     web.until(lambda: len(web.sent("create")) == 2)
-    web.by_hand(in_vacancy, TagChange({tags.REPLACES: vm(1)}))
+    web.by_hand(successor if is_newest else third, TagChange({tags.REPLACES: vm(1)}))
     set_health(web, successor, Health.HEALTHY)
     web.run(20)
     assert vm(1) in web.serving
