@@ -504,10 +504,19 @@ def _may_not_replace(it: Situation) -> bool:
         for pool in it.fleet.pools
         if (progress := it.now.rollout(pool)) and progress.state is State.ROLLED_BACK
     )
-    # Without the earlier template, no process can tell that a change in place lacks only its last tag.
-    is_cut_off = it.world.may_lack_templates and any(map(is_being_updated, it.now.members.values()))
-    has_work = it.outdated or any(restarted) or any(to_roll_back) or is_cut_off
+    has_work = it.outdated or any(restarted) or any(to_roll_back) or _is_cut_off(it)
     return it.fleet.update.replace == "Never" and bool(has_work)
+
+
+def _is_cut_off(it: Situation) -> bool:
+    """Whether a host lacks an earlier template of a half-changed VM. It cannot tell that only the last tag is missing."""
+    changing = filter(is_being_updated, it.now.members.values())
+    needed = {part for vm in changing for part in vm.tags[tags.TEMPLATE].split(">")}
+    needed -= {pool.template.fingerprint for pool in it.fleet.pools}
+    stores = it.world.template_stores.values()
+    stored = [store.versions.get(it.fleet.ref.id.lower(), ()) for store in stores] or [()]
+    lacking = (needed - {version.template.fingerprint for version in known} for known in stored)
+    return it.world.may_lack_templates and any(lacking)
 
 
 def _awaiting_reimage(it: Situation) -> set[str]:
