@@ -174,13 +174,9 @@ def _origin(document: Document) -> str:
     return name.lower().partition("/images/")[0]
 
 
-def is_last_record(
-    context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
-) -> bool:
-    """Whether the renamed pool has left the spec too, and VMs with its former name belong to no pool. It may come back."""
-    in_spec = (stored.get(key_of_pool(pool.name)) for pool in context.fleet.pools)
-    is_needed = any(key_of_pool(vm.pool or "") == copy.key for vm in context.by_phase.outside)
-    return is_needed and not any(map(copy.is_copy_of, filter(None, in_spec)))
+def has_vms_left_out(context: PlanningContext, entry: Progress) -> bool:
+    """Whether VMs with the name of an entry belong to no pool. They may yet join any, so a copy becomes an entry of its own."""
+    return any(key_of_pool(vm.pool or "") == entry.key for vm in context.by_phase.outside)
 
 
 def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:

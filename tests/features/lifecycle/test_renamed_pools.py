@@ -614,3 +614,14 @@ def test_resized_pools_keep_their_priorities() -> None:
     web.run(1)
     placed = {(found.tags[tags.POOL], found.priority) for found in web.vms.values()}
     assert placed == {("front", Priority.REGULAR), ("back", Priority.SPOT)}
+
+
+def test_vm_left_out_keeps_its_entry() -> None:
+    """A VM whose renamed pool has no place for it before it gets its tag is updated when it joins a pool with another image."""
+    web = renamed_without_tags()
+    web.missing = 1  # The harness counts the VM under its former name.
+    web.edit(**pools(front=0))
+    web.run(2)
+    web.edit(pools=[*pools(front=0)["pools"], *pools(NEW, back=1)["pools"]])
+    web.run(30)
+    assert web.images == {NEW: 1}
