@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.model.serials import serial_of
@@ -175,7 +176,7 @@ def _origin(document: Document) -> str:
 
 
 def has_vms_left_out(context: PlanningContext, entry: Progress) -> bool:
-    """Whether VMs with the name of an entry belong to no pool. They may yet join any, so a copy becomes an entry of its own."""
+    """Whether VMs with the name of an entry belong to no pool. If the renamed pool is gone too, its copy becomes an entry of its own."""
     return any(key_of_pool(vm.pool or "") == entry.key for vm in context.by_phase.outside)
 
 
@@ -191,13 +192,28 @@ def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterato
     for vm in (vm for vm in context.observed.managed if (vm.pool or "") not in pools):
         pool = context.pool_of(vm)
         joined[key_of_pool(vm.pool or "")].add(pool.name if pool else None)
-    for former, (name, *others) in joined.items():
-        if name is None or others or former not in stored:
+    for former, names in joined.items():
+        if former not in stored:
             continue
-        heir = key_of_pool(name)
-        is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
-        if is_copy or inherited(context, pools[name], stored):
-            yield former, heir
+        heirs = [name for name in pools if _repeats(stored, former, key_of_pool(name))]
+        name, *others = names
+        if None in names and heirs:
+            # VMs without a pool may yet join any. An entry of their own would miss the later commands for the renamed one.
+            yield former, key_of_pool(max(heirs, key=partial(_has_vms_from, context, former)))
+        elif name is None or others:
+            continue
+        elif name in heirs or inherited(context, pools[name], stored):
+            yield former, key_of_pool(name)
+
+
+def _repeats(stored: Mapping[str, Progress], former: str, heir: str) -> bool:
+    return heir in stored and stored[former].is_copy_of(stored[heir])
+
+
+def _has_vms_from(context: PlanningContext, former: str, name: str) -> bool:
+    """Whether VMs have come to a pool from the one with this key. That tells it from another pool with an equal entry."""
+    own = (vm for vm in context.observed.managed if vm.pool == name)
+    return any(key_of_pool(vm.instance.tags.get(FORMER_POOL, "")) == former for vm in own)
 
 
 def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:

@@ -625,3 +625,40 @@ def test_vm_left_out_keeps_its_entry() -> None:
     web.edit(pools=[*pools(front=0)["pools"], *pools(NEW, back=1)["pools"]])
     web.run(30)
     assert web.images == {NEW: 1}
+
+
+def _with_vm_left_out(web: RunningFleet, *others: dict[str, Any]) -> None:
+    """Rename the pool ``blue`` of three VMs to ``front`` and shrink it, while a lock keeps the third VM under the former name."""
+    web.missing = 5  # The harness counts the VMs under their former names.
+    web.lock(
+        max(n for n, one in web.vms.items() if one.tags[tags.POOL] == "blue"), LockLevel.READ_ONLY
+    )
+    for replicas in (3, 2):
+        web.edit(pools=[*others, *pools(front=replicas)["pools"]])
+        web.run(3)
+
+
+def test_vm_left_out_loses_no_pause() -> None:
+    """A pause of the renamed pool holds when the rename is reverted, although a VM without a pool has kept the former name."""
+    web = RunningFleet(**pools(blue=3), update=quick())
+    _with_vm_left_out(web)
+    web.command("pause", "front")
+    web.edit(**pools(NEW, front=2))
+    web.run(3)
+    web.edit(**pools(NEW, blue=3))
+    web.run(40)
+    assert not web.sent("delete")
+
+
+@pytest.mark.parametrize("has_twin", [False, True])
+def test_vm_left_out_restores_no_pause(*, has_twin: bool) -> None:
+    """A pool that is resumed after its rename stays so when it takes the last VM back, also beside an equal pool that is paused."""
+    others = pools(twin=1)["pools"] if has_twin else []
+    web = RunningFleet(**pools() | {"pools": [*others, *pools(blue=3)["pools"]]}, update=quick())
+    web.command("pause")
+    _with_vm_left_out(web, *others)
+    web.command("resume", "front")
+    web.run(3)
+    web.edit(pools=[*others, *pools(NEW, front=3)["pools"]])
+    web.run(40)
+    assert web.images[NEW] == 2
