@@ -146,8 +146,7 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         successor is not None
         and context.health[successor] is Answer.YES
         and one.effect < Effect.HALTS
-        # Otherwise the successor has filled a vacancy, and the work needs another one.
-        and context.surplus()[context.pools[one.member.name].name] > 0
+        and not _needs_another_successor(context, one.member)
     )
     return (
         not (continues and has_begun),
@@ -163,6 +162,12 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         URGENCY[one.reason],
         one.position,
     )
+
+
+def _needs_another_successor(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is being replaced, and any VM that was created for it has filled a vacancy."""
+    is_replaced = context.disruption_records[member.name].asks_for_successor
+    return is_replaced and member.name not in promised_places.succeeded_by_others(context, ())
 
 
 def choose_substituted(context: PlanningContext, draft: PlanDraft) -> None:

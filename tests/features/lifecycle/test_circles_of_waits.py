@@ -1355,3 +1355,16 @@ def test_filled_vacancy_makes_no_successor(*, is_newest: bool) -> None:
     set_health(web, successor, Health.HEALTHY)
     web.run(20)
     assert vm(1) in web.serving
+
+
+def test_successor_beside_vacancy_keeps_turn() -> None:
+    """A request does not take the surge with which a vacancy is tried again, so the work goes on when its zone has room."""
+    web = Web(update={"steps": [], "maxSurge": 1, "maxUnavailable": 1})
+    web.missing = 1
+    web.fill("1", minutes=15)
+    web.edit(NEW)
+    web.ask(vm(2))
+    web.run(10)
+    web.ask(vm(3))
+    web.converge(30)
+    assert web.images == {NEW: 3}
