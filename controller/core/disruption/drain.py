@@ -15,6 +15,7 @@ from controller.core.context.memory_updates import failure_of, unconfirmed_traff
 from controller.core.disruption import closed_vms, drain_hooks
 from controller.core.disruption.hung import (
     PROBE_DELAY,
+    awaits_record_of_recovery,
     earliest_request,
     failed_before_drain,
     hung_vms,
@@ -116,9 +117,8 @@ def draining(
         return replace(record, is_provisional=False), DrainState()
     if record.is_provisional and record.drained_at and context.now > record.drained_at:
         record = started_now(context, record)
-    earliest = earliest_request(context, record)
-    if context.now < earliest and not one.is_imminent:
-        return record, DrainState(Blocked(Prevented.DRAINING, _BEGINS, until=earliest))
+    if not one.is_imminent and (too_early := _too_early(context, member, record)):
+        return record, too_early
     pools = _pools(context, member, enabled=False)
     if pools.to_change:
         waits = Blocked(Prevented.DRAINING, "new connections are being stopped")
@@ -139,6 +139,16 @@ def draining(
         elif record.hooks_are_done:
             state = replace(state, waits=None)
     return replace(record, is_provisional=False) if is_known else record, state
+
+
+def _too_early(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> DrainState | None:
+    """Return that a drain waits, because a failure which its hooks caused now would count as one from before."""
+    earliest = earliest_request(context, record)
+    if context.now < earliest:
+        return DrainState(Blocked(Prevented.DRAINING, _BEGINS, until=earliest))
+    return BEGINNING if awaits_record_of_recovery(context, member, record) else None
 
 
 def is_unfinished(context: PlanningContext, one: Candidate, record: DisruptionRecord) -> bool:

@@ -54,6 +54,15 @@ def earliest_request(context: PlanningContext, record: DisruptionRecord) -> date
     return first if first and record.is_provisional and drain and drain.hooks else context.now
 
 
+def awaits_record_of_recovery(
+    context: PlanningContext, member: Member, record: DisruptionRecord
+) -> bool:
+    """Whether hooks must wait until the scale set no longer lists a VM as down. After a crash, their effect would pass for that failure."""
+    if not (record.is_provisional and member.is_normal and _is_closed_by_hooks(context, member)):
+        return False
+    return read_pace(context.observed).down_since(member, context.now) is not None
+
+
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:
     """Whether a VM that does not serve was already so before its drain began."""
     record = context.disruption_records.get(member.name)

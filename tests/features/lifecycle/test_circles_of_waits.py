@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controller.core.model import tags
-from controller.core.model.hooks import HookResult
+from controller.core.model.hooks import HookCall, HookResult
 from controller.core.model.tags import FORMER_POOL, POOL
 from controller.spec.values import Action
 from providers.base import Health, LockLevel, PowerOperation, TagChange
@@ -1368,3 +1368,27 @@ def test_successor_beside_vacancy_keeps_turn() -> None:
     web.ask(vm(3))
     web.converge(30)
     assert web.images == {NEW: 3}
+
+
+def test_recovery_is_recorded_before_hooks() -> None:
+    """A VM that recovers just before its hook closes it keeps its drain, although the process dies before it has recorded that."""
+
+    def leave(call: HookCall) -> HookResult:
+        set_health(web, call.member, Health.UNHEALTHY)
+        return HookResult.PENDING
+
+    drain = {"hooks": ["leave"], "timeoutMinutes": 30}
+    web = RunningFleet({"leave": leave}, drain=drain, repair={"graceMinutes": 60})
+    web.missing = 1
+    set_health(web, vm(1), Health.UNHEALTHY)
+    web.new_process()
+    web.run(3)
+    web.ask(vm(1))
+    web.until(lambda: web.sent("drain"))
+    set_health(web, vm(1), Health.HEALTHY)
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=1000),))
+    web.run(1)
+    web.scenario(failures=())
+    web.new_process()
+    web.run(15)
+    assert (web.sent("delete"), web.vms[vm(1)].health) == ([], Health.UNHEALTHY)
