@@ -155,7 +155,7 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
         replace(one, is_copy=False)
         for key, one in stored.items()
         if key in kept - found.keys()
-        and (not one.is_copy or former_pools.has_vms_left_out(context, one))
+        and (not one.is_copy or former_pools.is_last_record(context, one, stored))
     )
     return format_progress((*found.values(), *others))
 

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from controller.core.model.serials import serial_of
@@ -175,9 +174,13 @@ def _origin(document: Document) -> str:
     return name.lower().partition("/images/")[0]
 
 
-def has_vms_left_out(context: PlanningContext, entry: Progress) -> bool:
-    """Whether VMs with the name of an entry belong to no pool. If the renamed pool is gone too, its copy becomes an entry of its own."""
-    return any(key_of_pool(vm.pool or "") == entry.key for vm in context.by_phase.outside)
+def is_last_record(
+    context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
+) -> bool:
+    """Whether the renamed pool has left the spec too, and VMs with its former name belong to no pool. It may come back."""
+    in_spec = (stored.get(key_of_pool(pool.name)) for pool in context.fleet.pools)
+    is_needed = any(key_of_pool(vm.pool or "") == copy.key for vm in context.by_phase.outside)
+    return is_needed and not any(map(copy.is_copy_of, filter(None, in_spec)))
 
 
 def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:
@@ -195,25 +198,27 @@ def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterato
     for former, names in joined.items():
         if former not in stored:
             continue
-        heirs = [name for name in pools if _repeats(stored, former, key_of_pool(name))]
-        name, *others = names
-        if None in names and heirs:
-            # VMs without a pool may yet join any. An entry of their own would miss the later commands for the renamed one.
-            yield former, key_of_pool(max(heirs, key=partial(_has_vms_from, context, former)))
-        elif name is None or others:
+        # VMs without a pool may yet join any, so their copy goes on following the renamed pool, if that is certain.
+        heirs = _repeated_by(context, stored[former], stored) if None in names else names
+        name = next(iter(heirs)) if len(heirs) == 1 else None
+        if name is None:
             continue
-        elif name in heirs or inherited(context, pools[name], stored):
-            yield former, key_of_pool(name)
+        heir = key_of_pool(name)
+        is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
+        if is_copy or inherited(context, pools[name], stored):
+            yield former, heir
 
 
-def _repeats(stored: Mapping[str, Progress], former: str, heir: str) -> bool:
-    return heir in stored and stored[former].is_copy_of(stored[heir])
-
-
-def _has_vms_from(context: PlanningContext, former: str, name: str) -> bool:
-    """Whether VMs have come to a pool from the one with this key. That tells it from another pool with an equal entry."""
-    own = (vm for vm in context.observed.managed if vm.pool == name)
-    return any(key_of_pool(vm.instance.tags.get(FORMER_POOL, "")) == former for vm in own)
+def _repeated_by(
+    context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
+) -> set[str | None]:
+    """Return the pools whose entry a copy repeats, including one that takes over its entry now, in a further rename."""
+    return {
+        pool.name
+        for pool in context.fleet.pools
+        if (own := stored.get(key_of_pool(pool.name)) or inherited(context, pool, stored))
+        if copy.is_copy_of(own)
+    }
 
 
 def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:

@@ -662,3 +662,20 @@ def test_vm_left_out_restores_no_pause(*, has_twin: bool) -> None:
     web.edit(pools=[*others, *pools(NEW, front=3)["pools"]])
     web.run(40)
     assert web.images[NEW] == 2
+
+
+def test_vm_left_out_follows_no_twin() -> None:
+    """The pause of a renamed pool survives a further rename, although no VM shows which of two equal pools has its entry."""
+    twin = pools(twin=1)["pools"]
+    web = RunningFleet(**pools() | {"pools": [*twin, *pools(blue=3)["pools"]]}, update=quick())
+    locked = [name for name, one in web.vms.items() if one.tags[tags.POOL] == "blue"]
+    for name in sorted(locked)[:-1]:
+        web.lock(name, LockLevel.READ_ONLY)
+    _with_vm_left_out(web, *twin)
+    web.command("pause", "front")
+    web.run(3)
+    for name in locked:
+        web.region.remove_lock(web.fleet.ref.instance_id(name))
+    web.edit(pools=[*twin, *pools(NEW, last=3)["pools"]])
+    web.run(30)
+    assert web.images == {OLD: 4}
