@@ -19,6 +19,7 @@ from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.serials import number_of
 from controller.core.protection import suspension
 from controller.spec.values import Action, Process
+from providers.base import PowerState
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -58,9 +59,15 @@ def awaits_record_of_recovery(
     context: PlanningContext, member: Member, record: DisruptionRecord
 ) -> bool:
     """Whether hooks must wait until the scale set no longer lists a VM as down. After a crash, their effect would pass for that failure."""
-    if not (record.is_provisional and member.is_normal and _is_closed_by_hooks(context, member)):
+    is_running = member.instance.power_state is PowerState.RUNNING
+    may_work = is_running and context.health[member.name] is not Answer.NO
+    if not (may_work and record.is_provisional and _is_closed_by_hooks(context, member)):
         return False
-    return read_pace(context.observed).down_since(member, context.now) is not None
+    pace = read_pace(context.observed)
+    if context.availability[member.name].phase is Phase.DEGRADED:
+        # It stays listed for its failed operation, but that time does not count for the probe.
+        return number_of(member) in dict(pace.unhealthy)
+    return number_of(member) in dict((*pace.not_serving, *pace.unhealthy))
 
 
 def failed_before_drain(context: PlanningContext, member: Member) -> bool:

@@ -1370,7 +1370,11 @@ def test_successor_beside_vacancy_keeps_turn() -> None:
     assert web.images == {NEW: 3}
 
 
-def test_recovery_is_recorded_before_hooks() -> None:
+@pytest.mark.parametrize(
+    ("health", "is_degraded"),
+    [(Health.HEALTHY, False), (Health.HEALTHY, True), (Health.INITIALIZING, False)],
+)
+def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool) -> None:
     """A VM that recovers just before its hook closes it keeps its drain, although the process dies before it has recorded that."""
 
     def leave(call: HookCall) -> HookResult:
@@ -1381,11 +1385,14 @@ def test_recovery_is_recorded_before_hooks() -> None:
     web = RunningFleet({"leave": leave}, drain=drain, repair={"graceMinutes": 60})
     web.missing = 1
     set_health(web, vm(1), Health.UNHEALTHY)
+    if is_degraded:
+        problem = Problem("InternalError", "", web.region.clock.elapsed)
+        web.region.world.vms.put(replace(web.vms[vm(1)], problem=problem))
     web.new_process()
     web.run(3)
     web.ask(vm(1))
     web.until(lambda: web.sent("drain"))
-    set_health(web, vm(1), Health.HEALTHY)
+    set_health(web, vm(1), health)
     web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.FORBIDDEN, times=1000),))
     web.run(1)
     web.scenario(failures=())
