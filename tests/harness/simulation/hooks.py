@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
 from providers.base import Health
+from providers.simulated.world import health
 from providers.simulated.world.lifecycle import Phase
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.options import Fault, Hooks
@@ -35,6 +36,7 @@ class SimulatedHooks:
         self._first_calls: dict[str, float] = {}
         self._closed: set[str] = set()
         self._broken_before: set[str] = set()
+        self._unhealthy_before: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
         self.cleaned_up: set[str] = set()
 
@@ -45,6 +47,10 @@ class SimulatedHooks:
     def hides_recovery(self, name: str) -> bool:
         """Whether a VM did not work when its drain hook was first called, and no probe can show since then that it does."""
         return self._world.options.hooks_fail_probe and name in self._broken_before
+
+    def prolongs_failed_probe(self, name: str) -> bool:
+        """Whether a hook hides the recovery of a VM that reported itself unhealthy. One that was only silent keeps its drain."""
+        return self.hides_recovery(name) and name in self._unhealthy_before
 
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation in which the drained VMs fail their probes, if the hooks of this run work like that."""
@@ -63,6 +69,7 @@ class SimulatedHooks:
         self.drained.pop(name, None)
         self._closed.discard(name)
         self._broken_before.discard(name)
+        self._unhealthy_before.discard(name)
 
     async def call(self, fleet: Fleet, calls: Sequence[HookCall]) -> tuple[HookAnswer, ...]:
         """Make the calls. The process may be killed before it gets the answers."""
@@ -95,6 +102,8 @@ class SimulatedHooks:
             has_started = vm and vm.life.phase is Phase.RUNNING and world.checker.is_set_up(vm)
             if has_started and not (works or call.member in self.drained):
                 self._broken_before.add(call.member)
+                if vm and health.of(vm, world.region.scenario, world.now) is Health.UNHEALTHY:
+                    self._unhealthy_before.add(call.member)
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()
         elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:

@@ -562,7 +562,9 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     is_repeated = all("-" in moment.roles.get(name, "") for moment in one.moments)
     is_done = any(answers.values()) if is_repeated else answers.get(PROCESS.get())
     # The drain of an unhealthy VM waits for no answer, and the hook may hide that it has recovered since.
-    is_done = is_done or (PROCESS.get() in answers and truth.world.hooks.hides_recovery(name))
+    is_done = is_done or (
+        PROCESS.get() in answers and truth.world.hooks.prolongs_failed_probe(name)
+    )
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
     elif not drain.hooks and not is_over:

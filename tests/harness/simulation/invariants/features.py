@@ -60,7 +60,7 @@ def jobs_are_not_ended(truth: DisruptionChecker, one: Disruption) -> Iterator[st
     is_protected = one.fleet.scale_in.idle_metric and one.reason not in _MAY_END_JOBS
     has_job = one.was_healthy and one.vm.name in truth.world.workload.busy
     # A VM whose repair is due waits for no job.
-    seems_hung = one.fleet.repair and truth.world.hooks.hides_recovery(one.vm.name)
+    seems_hung = one.fleet.repair and truth.world.hooks.prolongs_failed_probe(one.vm.name)
     if is_ended and is_protected and has_job and not (seems_hung or one.is_preempted(truth)):
         yield f"{one}: it has a job"
 
