@@ -229,10 +229,17 @@ def _older_and_down(context: PlanningContext, pool: Pool, progress: Progress) ->
     down = [
         vm
         for vm in members.updated(context, pool, progress)
-        if context.health[vm.name] is Answer.NO and not members.is_new(vm, progress)
+        if _is_down_or_overdue(context, vm) and not members.is_new(vm, progress)
         if vm.name not in marked and not disruption_blockers.is_off_on_purpose(context, vm)
     ]
     return [] if down and outage.affects_old_vms(context, pool) else down
+
+
+def _is_down_or_overdue(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM is unavailable, or has been degraded or silent for too long. A source that says nothing at all may return."""
+    found = context.availability[member.name]
+    is_overdue = found.is_overdue(context.now) and not found.is_unheard
+    return context.health[member.name] is Answer.NO or is_overdue
 
 
 def _behind_last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> set[str]:

@@ -870,3 +870,11 @@ def test_short_failure_widens_no_step(budget: dict[str, int]) -> None:
     set_health(web, vm(10), Health.HEALTHY)
     web.run(20)
     assert not web.sent("create", "delete")
+
+
+def test_silent_older_vm_holds_no_rollout() -> None:
+    """A rollout for an adopted VM ends although an older VM with the template stays without a health report."""
+    web = _replacing_an_adopted_vm()
+    set_health(web, vm(2), Health.UNKNOWN)
+    web.until(lambda: web.rollout.state == "Done")
+    assert web.names("delete") == ["anna"]
