@@ -275,7 +275,9 @@ def _just_adopted(
     if not adopted:
         return adopted
     places = min(context.fleet.count, len(owned) - len(find_doubles(context, owned)))
-    return _first(terms, adopted, places - recorded.total())
+    # The part of one that is on record already would be a vacancy of its pool.
+    unrecorded = Counter(actual[vm.name] for vm in owned) - recorded
+    return _first(terms, adopted & unrecorded, places - recorded.total())
 
 
 def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:

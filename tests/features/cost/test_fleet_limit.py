@@ -620,6 +620,21 @@ def test_adoption_during_a_replacement() -> None:
     assert (web.images, web.stalled) == ({NEW: 4}, None)
 
 
+def test_later_adoption_leaves_no_vacancy() -> None:
+    """VMs that are adopted above the limit get their parts in their own pools, so the pool of an earlier one does not grow."""
+    web = PricedFleet(1, **pools(a=0, b=1))
+    create_by_hand(web, "anna", "1", {})
+    web.edit(**pools(a=0, b=2), adopt=["anna"])
+    web.run(3)
+    create_by_hand(web, "bert", "3", {})
+    create_by_hand(web, "carl", "2", {})
+    web.edit(**pools(a=1, b=3), adopt=["anna", "bert", "carl"])
+    web.until(lambda: tags.OWNER in web.vms["carl"].tags)
+    web.edit(**pools(a=1, b=4))
+    web.run(3)
+    assert not web.sent("create")
+
+
 def test_frozen_surplus_keeps_its_money() -> None:
     """A frozen fleet deletes nothing, so a pool does not grow with the money of the VMs that an edit takes from another."""
     spec = pools(a=3, b=0)
