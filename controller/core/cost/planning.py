@@ -274,9 +274,10 @@ def _just_adopted(
     adopted = Counter(actual[vm.name] for vm in owned if vm.adopted)
     if not adopted:
         return adopted
-    places = min(context.fleet.count, len(owned) - len(find_doubles(context, owned)))
+    doubles = find_doubles(context, owned)
+    places = min(context.fleet.count, len(owned) - len(doubles))
     # The part of one that is on record already would be a vacancy of its pool.
-    unrecorded = Counter(actual[vm.name] for vm in owned) - recorded
+    unrecorded = Counter(actual[vm.name] for vm in owned if vm.name not in doubles) - recorded
     return _first(terms, adopted & unrecorded, places - recorded.total())
 
 

@@ -620,18 +620,25 @@ def test_adoption_during_a_replacement() -> None:
     assert (web.images, web.stalled) == ({NEW: 4}, None)
 
 
-def test_later_adoption_leaves_no_vacancy() -> None:
+@pytest.mark.parametrize("has_successor", [False, True])
+def test_later_adoption_leaves_no_vacancy(*, has_successor: bool) -> None:
     """VMs that are adopted above the limit get their parts in their own pools, so the pool of an earlier one does not grow."""
     web = PricedFleet(1, **pools(a=0, b=1))
     create_by_hand(web, "anna", "1", {})
     web.edit(**pools(a=0, b=2), adopt=["anna"])
     web.run(3)
+    web.missing = 3  # The limit keeps the fleet below its count.
+    if has_successor:
+        web.edit(drain={"timeoutMinutes": 60})
+        web.ask(vm(1))
+        web.until(lambda: vm(2) in web.serving)
+        web.forget()
     create_by_hand(web, "bert", "3", {})
     create_by_hand(web, "carl", "2", {})
     web.edit(**pools(a=1, b=3), adopt=["anna", "bert", "carl"])
     web.until(lambda: tags.OWNER in web.vms["carl"].tags)
     web.edit(**pools(a=1, b=4))
-    web.run(3)
+    web.run(90 if has_successor else 3)
     assert not web.sent("create")
 
 
