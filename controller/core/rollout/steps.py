@@ -226,20 +226,29 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
 def _older_and_down(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
     """Return the up-to-date VMs that may stay down for good: they cannot fail, no repair has begun, and it is no outage."""
     marked = {name for name, record in context.disruption_records.items() if not record.waits}
+    older = [vm for vm in members.active(context, pool) if not members.is_new(vm, progress)]
+    overdue = _overdue_on_their_own(context, older)
     down = [
         vm
         for vm in members.updated(context, pool, progress)
-        if _is_down_or_overdue(context, vm) and not members.is_new(vm, progress)
+        if context.health[vm.name] is Answer.NO or vm.name in overdue
+        if not members.is_new(vm, progress)
         if vm.name not in marked and not disruption_blockers.is_off_on_purpose(context, vm)
     ]
     return [] if down and outage.affects_old_vms(context, pool) else down
 
 
-def _is_down_or_overdue(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM is unavailable, or has been degraded or silent for too long. A source that says nothing at all may return."""
-    found = context.availability[member.name]
-    is_overdue = found.is_overdue(context.now) and not found.is_unheard
-    return context.health[member.name] is Answer.NO or is_overdue
+def _overdue_on_their_own(context: PlanningContext, group: Sequence[Member]) -> set[str]:
+    """Return the VMs that have been degraded or silent for too long, unless they are so many that they have a common cause."""
+    in_doubt = sum(context.health[vm.name] is Answer.UNKNOWN for vm in group)
+    if in_doubt > 1 and 100 * in_doubt > outage.OUTAGE_PERCENT * len(group):
+        return set()
+    # A source that says nothing at all may return.
+    return {
+        vm.name
+        for vm in group
+        if (found := context.availability[vm.name]).is_overdue(context.now) and not found.is_unheard
+    }
 
 
 def _behind_last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> set[str]:

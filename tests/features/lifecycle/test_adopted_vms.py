@@ -828,14 +828,33 @@ def test_repair_of_older_vm_starts_no_bake() -> None:
     assert vm(1) in web.serving
 
 
-def test_outage_of_older_vms_passes_no_step() -> None:
-    """A bake time does not pass while most of the VMs that were up to date before the rollout are down."""
+@pytest.mark.parametrize("health", [Health.UNHEALTHY, Health.UNKNOWN])
+def test_outage_of_older_vms_passes_no_step(health: Health) -> None:
+    """A bake time does not pass while most of the VMs that were up to date before the rollout are down or silent."""
     web = _dropping_a_size(update=quick(20))
     web.run(10)
     for serial in range(2, 7):
-        web.region.make_unhealthy(vm(serial))
-    web.run(40)
+        set_health(web, vm(serial), health)
+    web.run(90)
     assert [entry.step for entry in parse_progress(web.tags[tags.ROLLOUT]).values()] == [1]
+    assert vm(1) in web.vms
+    assert web.stalled
+
+
+def test_silence_of_older_vms_widens_no_step() -> None:
+    """No further VM is replaced during a bake time if all the older VMs that fill the step go silent together."""
+    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 4, "bakeMinutes": 600}]))
+    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=10)
+    web.converge()
+    web.skip(30)
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.run(5)
+    web.forget()
+    web.missing = 4
+    for serial in range(7, 11):
+        set_health(web, vm(serial), Health.UNKNOWN)
+    web.run(120)
+    assert not web.sent("create", "delete")
 
 
 @pytest.mark.parametrize("members", [1, 2])
