@@ -130,11 +130,13 @@ def tag_value(context: PlanningContext, entries: Iterable[Progress]) -> str:
     """
     fleet, stored = context.fleet, edits.on_record(context)
     found = {one.key: one for one in entries}
-    found |= {
-        former: replace(found[heir], key=former, is_copy=True)
+    copies = [
+        replace(found[heir], key=former, is_copy=True)
         for former, heir in former_pools.renames(context, stored)
         if heir in found
-    }
+    ]
+    # If several pools may be the renamed one, a pause must not be lost.
+    found |= {one.key: one for one in sorted(copies, key=lambda one: bool(one.pause))}
     kept: set[str] = set()
     if fleet.update.rolling and (staying := former_pools.in_removed_pools(context, stored)):
         kept = {key_of_pool(vm.pool or "") for vm in staying}

@@ -184,7 +184,7 @@ def is_last_record(
 
 
 def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterator[tuple[str, str]]:
-    """Yield the former and the new key of each renamed pool whose VMs do not have their new tags yet.
+    """Yield the former key of each renamed pool whose VMs do not have their new tags yet, with each key that may be the new one.
 
     A further edit can send these VMs to a pool that needs their entry, so the former name keeps a copy of it. Slots cannot move.
     """
@@ -198,27 +198,37 @@ def renames(context: PlanningContext, stored: Mapping[str, Progress]) -> Iterato
     for former, names in joined.items():
         if former not in stored:
             continue
-        # VMs without a pool may yet join any, so their copy goes on following the renamed pool, if that is certain.
-        heirs = _repeated_by(context, stored[former], stored) if None in names else names
-        name = next(iter(heirs)) if len(heirs) == 1 else None
-        if name is None:
-            continue
-        heir = key_of_pool(name)
-        is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
-        if is_copy or inherited(context, pools[name], stored):
-            yield former, heir
+        if None in names:
+            # VMs without a pool may yet join any, so their copy goes on following the renamed pool.
+            heirs = _repeated_by(context, stored[former], stored)
+        else:
+            heirs = [name for name in pools if names == {name}]
+        for name in heirs:
+            heir = key_of_pool(name)
+            is_copy = heir in stored and stored[former].is_copy_of(stored[heir])
+            if is_copy or inherited(context, pools[name], stored):
+                yield former, heir
 
 
 def _repeated_by(
     context: PlanningContext, copy: Progress, stored: Mapping[str, Progress]
-) -> set[str | None]:
-    """Return the pools whose entry a copy repeats, including one that takes over its entry now, in a further rename."""
-    return {
+) -> list[str]:
+    """Return the pools whose entry a copy repeats, including one that takes over its entry now, in a further rename.
+
+    Among pools with equal entries, VMs that have come from the former name show the renamed one. Without such VMs it can be any.
+    """
+    equal = [
         pool.name
         for pool in context.fleet.pools
         if (own := stored.get(key_of_pool(pool.name)) or inherited(context, pool, stored))
         if copy.is_copy_of(own)
+    ]
+    joined = {
+        vm.pool
+        for vm in context.observed.managed
+        if key_of_pool(vm.instance.tags.get(FORMER_POOL, "")) == copy.key
     }
+    return [name for name in equal if name in joined] or equal
 
 
 def in_removed_pools(context: PlanningContext, stored: Mapping[str, Progress]) -> list[Member]:

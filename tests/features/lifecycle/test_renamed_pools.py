@@ -616,15 +616,17 @@ def test_resized_pools_keep_their_priorities() -> None:
     assert placed == {("front", Priority.REGULAR), ("back", Priority.SPOT)}
 
 
-def test_vm_left_out_keeps_its_entry() -> None:
+@pytest.mark.parametrize("has_twin", [False, True])
+def test_vm_left_out_keeps_its_entry(*, has_twin: bool) -> None:
     """A VM whose renamed pool has no place for it before it gets its tag is updated when it joins a pool with another image."""
-    web = renamed_without_tags()
+    others = pools(twin=1)["pools"] if has_twin else []
+    web = renamed_without_tags(*others)
     web.missing = 1  # The harness counts the VM under its former name.
-    web.edit(**pools(front=0))
+    web.edit(pools=[*pools(front=0)["pools"], *others])
     web.run(2)
-    web.edit(pools=[*pools(front=0)["pools"], *pools(NEW, back=1)["pools"]])
+    web.edit(pools=[*pools(front=0)["pools"], *others, *pools(NEW, back=1)["pools"]])
     web.run(30)
-    assert web.images == {NEW: 1}
+    assert (web.images[NEW], web.images[OLD]) == (1, len(others))
 
 
 def _with_vm_left_out(web: RunningFleet, *others: dict[str, Any]) -> None:
@@ -679,3 +681,16 @@ def test_vm_left_out_follows_no_twin() -> None:
     web.edit(pools=[*twin, *pools(NEW, last=3)["pools"]])
     web.run(30)
     assert web.images == {OLD: 4}
+
+
+def test_vm_left_out_takes_no_foreign_pause() -> None:
+    """A VM that its renamed pool has left out is updated in a new pool, although a pool that had an equal entry is paused."""
+    twin = pools(twin=1)["pools"]
+    web = RunningFleet(**pools() | {"pools": [*twin, *pools(blue=3)["pools"]]}, update=quick())
+    _with_vm_left_out(web, *twin)
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(4)))
+    web.command("pause", "twin")
+    web.run(3)
+    web.edit(pools=[*twin, *pools(front=2)["pools"], *pools(NEW, back=1)["pools"]])
+    web.run(40)
+    assert web.images == {OLD: 3, NEW: 1}
