@@ -1386,8 +1386,9 @@ def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool)
     web.missing = 1
     set_health(web, vm(1), Health.UNHEALTHY)
     if is_degraded:
-        problem = Problem("InternalError", "", web.region.clock.elapsed)
-        web.region.world.vms.put(replace(web.vms[vm(1)], problem=problem))
+        now = web.region.clock.elapsed
+        failed = replace(web.vms[vm(1)], problem=Problem("InternalError", "", now))
+        web.region.world.begin(failed, Phase.DEGRADED, now)
     web.new_process()
     web.run(3)
     web.ask(vm(1))
