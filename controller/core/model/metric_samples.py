@@ -82,7 +82,7 @@ class Series:
     ``samples`` are in the order in which they were read; a failed read adds none, and ``problem`` says why.
     ``max_age`` is the age at which a sample is too old, and the longest gap between two samples. ``started`` is when
     the first read began. ``history`` has totals of past weeks for ``learnWeeks``, sorted by time. The metric of ``idleFirst``
-    has only ``members``, by the name of the VM.
+    has only ``members``, by the name of the VM, and ``sought``: since when reads have looked for each VM.
     """
 
     samples: Sequence[Sample] = ()
@@ -91,6 +91,7 @@ class Series:
     started: datetime | None = None
     history: Sequence[Sample] = ()
     members: Mapping[str, MemberValue] = field(default_factory=dict)
+    sought: Mapping[str, datetime] = field(default_factory=dict)
 
     def window(self, length: timedelta) -> tuple[list[Sample], bool]:
         """Return the usable samples of a time that ends with the newest one, newest first, and whether they cover it.

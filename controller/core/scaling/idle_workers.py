@@ -176,9 +176,12 @@ def _unknown(context: PlanningContext, member: Member) -> DeletionBlocker:
         why = f"its value of {metric} is not current"
     else:
         why = f"{metric} has no value for it"
+        # Reads look only for the VMs that the last pass has found in a pool.
+        will_be_sought = member.owned and member.name in context.pools
+        sought = series.sought.get(member.name, context.now if will_be_sought else series.started)
         # A creation that has hung ends with a failure, and only then may the VM begin to report.
         vm = member.instance
-        starts = (series.started, vm.created_at, vm.failure.at if vm.failure else None)
+        starts = (sought, vm.created_at, vm.failure.at if vm.failure else None)
         first = max(filter(None, starts), default=None)
         until = first + series.max_age if first and context.now < first + series.max_age else None
     return DeletionBlocker(Prevented.IDLE_UNKNOWN, f"it may be busy: {why}", until)

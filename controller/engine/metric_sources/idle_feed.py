@@ -22,13 +22,17 @@ class IdleFeed(Feed):
     """A time without work ends with each failed read, missing value and gap, because a job may have run meanwhile."""
 
     _members: Mapping[str, MemberValue] = field(default_factory=dict)
+    _sought: Mapping[str, datetime] = field(default_factory=dict)
 
     def series(self) -> Series:
         """Return the last value of each VM."""
         members = {} if self.problem else self._members
-        return Series((), self.max_age, self.problem, self.started, members=members)
+        return Series(
+            (), self.max_age, self.problem, self.started, members=members, sought=self._sought
+        )
 
     async def _read(self, now: datetime, ahead: timedelta, serving: Serving) -> None:
+        self._sought = {one.name: self._sought.get(one.name, now) for one in serving.instances}
         if self.problem or not serving.instances:
             self._members, self._last = {}, None
         if not serving.instances:

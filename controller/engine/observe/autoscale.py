@@ -90,8 +90,9 @@ def with_jobs(fleet: Fleet, observed: Observed, source: SampleSource | None) -> 
     if not found:
         return observed
     members = {name: value for one in found for name, value in one.members.items()}
+    sought = {name: since for one in found for name, since in one.sought.items()}
     worst = next((one for one in found if one.problem), found[0])
-    return replace(observed, jobs=replace(worst, members=members))
+    return replace(observed, jobs=replace(worst, members=members, sought=sought))
 
 
 def decisions_at(

@@ -13,6 +13,7 @@ from controller.core.model.hooks import HookResult
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.core.requeue.schedule import backoff_seconds
+from controller.engine.reconciler import run_pass
 from controller.formats.views.disruption_entries import disruption_entry
 from controller.formats.views.disruption_rows import changed_in_place, disruption_rows
 from providers.base import PowerOperation
@@ -283,3 +284,20 @@ def test_busy_vm_holds_up_no_move() -> None:
     web.converge(60)
     assert sorted(web.zones.values()) == [1, 2, 2]
     assert vm(1) in web.vms
+
+
+@pytest.mark.parametrize("is_reported", [True, False])
+def test_vms_of_another_process_get_time(*, is_reported: bool) -> None:
+    """VMs that were created while a daemon made no pass stall its scale-in only after it has looked for their values in vain."""
+    web = WorkerFleet(replicas=1)
+    web.jobs = {vm(1): 1} if is_reported else {vm(1): 1, vm(2): None, vm(3): None}
+    web.run(10)
+    web.edit(replicas=3)
+    for _ in range(3):
+        asyncio.run(run_pass(web.fleet, web.provider, web.region.clock, services=web.services))
+        web.skip(10)
+    web.edit(replicas=2)
+    web.one_pass()
+    assert (len(web.vms), web.stalled) == (3, None)
+    web.run(20)
+    assert (len(web.vms), web.stalled) == ((2, None) if is_reported else (3, "IdleUnknown"))
