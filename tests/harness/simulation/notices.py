@@ -72,7 +72,8 @@ class Notices:
             return
         for process, service in world.controllers.services.items():
             is_managed = service.store.fleet(fleet.ref.id.lower()) is not None
-            if is_managed and self._inboxes[process].add(fleet, vm.unique_id, kind):
+            inbox = self._inboxes.get(process)
+            if is_managed and inbox and inbox.add(fleet, vm.unique_id, kind):
                 service.daemon.queue.add(fleet.ref.id.lower(), Urgency.CHANGE)
                 world.rates.notice_arrived(process, fleet.ref)
 
