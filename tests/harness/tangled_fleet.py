@@ -6,6 +6,7 @@ No request fails and there is one process, so a run is cheap, and whatever stops
 from __future__ import annotations
 
 import random
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from controller.core.model.reasons import Prevented
@@ -13,6 +14,8 @@ from controller.core.model.tags import LEAVING
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
 from providers.simulated.world import events
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import BadTemplate, CapacityLimit, Cure, ForeignEdit
 from tests.harness.running_fleet import SIZES, RunningFleet, pools, quick, template
 
@@ -29,6 +32,13 @@ _DISK = {"lun": 0, "sizeGiB": 32, "storageAccountType": "Premium_LRS"}
 def set_health(web: RunningFleet, name: str, health: Health) -> None:
     """Set what the health extension of a VM reports. With ``UNKNOWN`` it is silent."""
     events.apply(web.region.world, ForeignEdit(0, name, health=health), web.region.clock.elapsed)
+
+
+def degrade(web: RunningFleet, name: str) -> None:
+    """Let Azure show a failed operation for a VM that goes on running."""
+    now = web.region.clock.elapsed
+    failed = replace(web.vms[name], problem=Problem("InternalError", "", now))
+    web.region.world.begin(failed, Phase.DEGRADED, now)
 
 
 class _Unchecked(RunningFleet):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.disruption.causes import all_candidates
+from controller.core.disruption.pace import MAX_NOT_SERVING
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.disruptions import PoolRollout, Stage
 from controller.core.model.events import EventReason
@@ -30,6 +31,7 @@ from controller.core.rollout import (
 from controller.core.rollout.expected_end import expected_end
 from controller.core.rollout.image_history import order
 from controller.core.rollout.obstacles import not_serving, pause_of
+from controller.core.rollout.outage import LONGEST_OUTAGE_OF_ONE
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
 from controller.spec.values import Process
@@ -374,10 +376,31 @@ def _running(
         return replace(found, waits=_ALL_OFF, held=True)
     if baking := _baking(context, pool, progress):
         return replace(found, waits=baking[0], until=baking[1])
-    hidden = None if own else _obstacle_behind_rest(context, pool, draft)
-    return (
-        replace(found, waits=hidden.detail, stuck=True) if hidden else _waiting(found, own, draft)
+    found = _waiting(found, own, draft)
+    if not own and (hidden := _obstacle_behind_rest(context, pool, draft)):
+        found = replace(found, waits=hidden.detail, until=None, stuck=True)
+    elif not found.waits and (older := _older_vms_down(context, pool, progress, draft)):
+        found = replace(found, waits=older.detail, stuck=older.stalls)
+    return found
+
+
+def _older_vms_down(
+    context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> Blocked | None:
+    """Return that a step waits for VMs that cannot fail the template. Work on them, or their silence, is reported by itself."""
+    down = steps.awaited_older(context, pool, progress)
+    if not down:
+        return None
+    verb = "does" if len(down) == 1 else "do"
+    words = f"{some([vm.name for vm in down])} {verb} not serve, which may be an outage"
+    in_hand = {work.instance for work in draft.disruptions}
+    is_reported = any(
+        vm.name in in_hand or context.availability[vm.name].is_unconfirmed for vm in down
     )
+    # The scale set has only the oldest times, so to a command all others look recent.
+    began = sorted(map(context.since, down))[:MAX_NOT_SERVING][-1]
+    stalls = not is_reported and context.now >= began + LONGEST_OUTAGE_OF_ONE
+    return Blocked(Prevented.NOT_SERVING, words, stalls=stalls)
 
 
 def _obstacle_behind_rest(context: PlanningContext, pool: Pool, draft: PlanDraft) -> Blocked | None:

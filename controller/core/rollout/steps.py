@@ -223,6 +223,17 @@ def _needed(context: PlanningContext, pool: Pool, progress: Progress) -> int:
     return max(1, min(allowed(context.fleet, pool, progress), _reachable(context, pool) - others))
 
 
+def awaited_older(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
+    """Return the up-to-date VMs from before a rollout that do not serve and keep their places in a step, as in an outage."""
+    left_out = {vm.name for vm in _older_and_down(context, pool, progress)}
+    return [
+        vm
+        for vm in members.updated(context, pool, progress)
+        if context.health[vm.name] is not Answer.YES and not members.is_new(vm, progress)
+        if vm.name not in left_out and not disruption_blockers.is_off_on_purpose(context, vm)
+    ]
+
+
 def _older_and_down(context: PlanningContext, pool: Pool, progress: Progress) -> list[Member]:
     """Return the up-to-date VMs that may stay down for good: they cannot fail, no repair has begun, and it is no outage."""
     marked = {name for name, record in context.disruption_records.items() if not record.waits}

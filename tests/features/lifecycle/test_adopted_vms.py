@@ -44,7 +44,7 @@ from tests.harness.running_fleet import (
     vm,
 )
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
-from tests.harness.tangled_fleet import set_health
+from tests.harness.tangled_fleet import degrade, set_health
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -897,3 +897,18 @@ def test_silent_older_vm_holds_no_rollout() -> None:
     set_health(web, vm(2), Health.UNKNOWN)
     web.until(lambda: web.rollout.state == "Done")
     assert web.names("delete") == ["anna"]
+
+
+def test_lasting_outage_of_older_vms_stalls() -> None:
+    """A rollout whose last step waits for several older VMs names them, and stalls the fleet after an hour."""
+    web = _replacing_an_adopted_vm()
+    web.edit(update=quick(steps=[], maxSurge=0, maxUnavailable=1))
+    web.until(lambda: web.sent("delete"))
+    web.missing = 3
+    for serial in (1, 2, 3):
+        degrade(web, vm(serial))
+    web.run(50)
+    assert web.stalled is None
+    assert f"{vm(3)} do not serve, which may be an outage" in web.said
+    web.run(20)
+    assert web.stalled == "RolloutStuck"

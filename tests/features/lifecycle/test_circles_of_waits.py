@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -13,8 +12,6 @@ from controller.core.model.hooks import HookCall, HookResult
 from controller.core.model.tags import FORMER_POOL, POOL
 from controller.spec.values import Action
 from providers.base import Health, LockLevel, PowerOperation, TagChange
-from providers.simulated.world.lifecycle import Phase
-from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -32,7 +29,7 @@ from tests.features.lifecycle.test_lifecycle_cases_templates import LARGE, resiz
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.slot_fleet import SlotFleet
-from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, set_health
+from tests.harness.tangled_fleet import DrainingFleet, TangledFleet, degrade, set_health
 from tests.harness.thorough import one_in
 
 pytestmark = pytest.mark.slow
@@ -592,9 +589,7 @@ def test_degraded_vm_waits_for_its_window() -> None:
     web = RunningFleet(update=quick(windows=closed, expireAfterDays=1))
     web.missing = 1
     web.skip(A_DAY)
-    world = web.region.world
-    failed = replace(web.vms[vm(1)], problem=Problem("InternalError", "", world.clock.elapsed))
-    world.begin(failed, Phase.DEGRADED, world.clock.elapsed)
+    degrade(web, vm(1))
     web.run(40)
     assert web.stalled == "InstancesFailed"
     web.until(lambda: web.stalled is None, 180)
@@ -1386,9 +1381,7 @@ def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool)
     web.missing = 1
     set_health(web, vm(1), Health.UNHEALTHY)
     if is_degraded:
-        now = web.region.clock.elapsed
-        failed = replace(web.vms[vm(1)], problem=Problem("InternalError", "", now))
-        web.region.world.begin(failed, Phase.DEGRADED, now)
+        degrade(web, vm(1))
     web.new_process()
     web.run(3)
     web.ask(vm(1))
