@@ -232,6 +232,7 @@ def _fleet(context: PlanningContext) -> _Fleet:
     terms = replace(terms, apart=apart + uncovered)
     recorded -= borrowed.taken_back(context, terms, recorded, actual)
     recorded = recorded + _just_adopted(context, terms, actual, recorded)
+    recorded = recorded + _wanted_again(context, terms, actual, recorded)
     return _with_successors(context, _Fleet(terms, actual, actual, recorded, warm, {}, uncovered))
 
 
@@ -279,6 +280,29 @@ def _just_adopted(
     # The part of one that is on record already would be a vacancy of its pool.
     unrecorded = Counter(actual[vm.name] for vm in owned if vm.name not in doubles) - recorded
     return _first(terms, adopted & unrecorded, places - recorded.total())
+
+
+def _wanted_again(
+    context: PlanningContext, terms: Terms, actual: Mapping[str, PoolVm], recorded: Counter[PoolVm]
+) -> Counter[PoolVm]:
+    """Return the VMs that a withdrawn scale-in has taken off the record. They too would take the part of a VM that is being replaced.
+
+    A successor that lacks its tag looks the same. So they must be marked for the scale-in, or be more than the replacements.
+    """
+    replacements = sum(one.asks_for_successor for one in context.disruption_records.values())
+    if not replacements:
+        return Counter()
+    single = [vm for vm in context.by_phase.active if vm.owned and vm.name not in _doubles(context)]
+    beyond = len(single) - recorded.total()
+    marked = [vm for vm in single if vm.name in context.marked_for_scale_in]
+    given_up = single if beyond > len(marked) + replacements else marked
+    unrecorded = Counter(actual[vm.name] for vm in single) - recorded
+    unrecorded &= Counter(actual[vm.name] for vm in given_up)
+    found: Counter[PoolVm] = Counter()
+    for pool in context.fleet.pools:
+        room = pool.count - _of_pool(recorded, pool.name).total()
+        found += _first(terms, _of_pool(unrecorded, pool.name), room)
+    return _first(terms, found, beyond)
 
 
 def _with_successors(context: PlanningContext, now: _Fleet) -> _Fleet:

@@ -723,3 +723,19 @@ def test_started_warm_vm_takes_no_vacancy() -> None:
     web.needs = 3
     web.run(30)
     assert web.serving_by_pool()["b"] == 2
+
+
+@pytest.mark.parametrize(("lowered", "drains"), [(4, True), (3, True), (3, False)])
+def test_withdrawn_scale_in_costs_no_successor(lowered: int, *, drains: bool) -> None:
+    """Above its limit, a fleet keeps its size if a scale-in is withdrawn while another VM is being replaced."""
+    web = PricedFleet(2, replicas=5, drain={"timeoutMinutes": 30} if drains else None)
+    web.missing = 2
+    web.ask(vm(5))
+    web.edit(replicas=lowered)
+    calls = () if drains else (Call.DELETE, Call.OPERATE)
+    web.scenario(failures=tuple(CallFault(one, CallFailure.TRANSIENT, times=9) for one in calls))
+    web.one_pass()
+    web.scenario(failures=())
+    web.edit(replicas=5)
+    web.run(60)
+    assert (web.names("delete"), len(web.vms)) == ([vm(5)], 5)
