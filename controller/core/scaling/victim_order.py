@@ -34,13 +34,15 @@ class Tier(IntEnum):
     """A failed creation or an evicted VM, which would be deleted anyway, under HealthFirst."""
     NOT_SERVING = 3
     """Not serving, under HealthFirst."""
-    DRAINED = 4
+    CLOSED = 4
+    """Drained, and failing its probe since then, under HealthFirst. Its hook may be the cause, or it has died."""
+    DRAINED = 5
     """Chosen by an earlier pass, and taken out of service."""
-    SUBSTITUTE = 5
+    SUBSTITUTE = 6
     """Created to replace a VM of the pool that is kept after all."""
-    OUTSIDE = 6
+    OUTSIDE = 7
     """In a domain that is not eligible."""
-    SPREAD = 7
+    SPREAD = 8
     """All others: the spread decides."""
 
 
@@ -239,10 +241,11 @@ def _tier(selection: VictimSelection, member: Member) -> Tier:
     if is_named(selection, member.name):
         return Tier.NAMED
     phase = classify(member.instance, selection.now)
-    if phase in NOT_SERVING and selection.scale_in.order is VictimOrder.HEALTH_FIRST:
+    is_by_health = selection.scale_in.order is VictimOrder.HEALTH_FIRST
+    if phase in NOT_SERVING and is_by_health:
         return Tier.FAILED if phase in FAILED_OR_EVICTED else Tier.NOT_SERVING
     if member.name in selection.drained:
-        return Tier.DRAINED
+        return Tier.CLOSED if member.is_closed and is_by_health else Tier.DRAINED
     if _is_substitute(selection, member):
         return Tier.SUBSTITUTE
     is_eligible = selection.topology.domain_of(member) in selection.topology.eligible

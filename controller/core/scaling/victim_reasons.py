@@ -27,6 +27,7 @@ UNANSWERED = "its deletion was requested before, without success so far"
 _TIERS: Mapping[int, str] = {
     Tier.UNANSWERED: UNANSWERED,
     Tier.NAMED: "named in scaleIn.remove",
+    Tier.CLOSED: "the scale-in chose it earlier, and it was taken out of service",
     Tier.DRAINED: "the scale-in chose it earlier, and it was taken out of service",
 }
 _DEFECTS = {

@@ -740,3 +740,19 @@ def test_requested_restart_outlasts_its_cancel(cure: Cure) -> None:
     web.from_cron(90)
     assert web.kinds(vm(1))[:3] == ["drain", "restart", "restore"]
     assert vm(1) in web.names("delete")
+
+
+@pytest.mark.parametrize("position", [0, 1, 2])
+def test_smaller_scale_in_keeps_passing_vms(position: int) -> None:
+    """If a scale-in needs two of three drained VMs after all, it deletes the one that has begun to fail its probe."""
+    web = ClosingFleet(fails_probe=False, replicas=5, update=quick())
+    web.edit(replicas=2)
+    web.until(lambda: len(web.sent("drain")) == 3)
+    drained = sorted(web.names("drain"))
+    broken = max(web.vms.keys() - set(drained))
+    web.edit(NEW)
+    web.run(2)
+    web.region.make_unhealthy(drained[position])
+    web.region.make_unhealthy(broken)
+    web.until(lambda: set(web.names("delete")) & set(drained))
+    assert set(web.names("delete")) - {broken} == {drained[position]}
