@@ -29,6 +29,7 @@ from providers.operations import Reimage
 from providers.simulated.world import health
 from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
+from tests.harness.crash import is_off
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.ground_truth import SET_UP_SECONDS
 from tests.harness.simulation.invariant_checks import InvariantChecker
@@ -675,10 +676,13 @@ class DisruptionChecker(InvariantChecker):
             return
         now, name = self.moment(fleet.ref), fleet.ref.name
         after, empty = replace(now, set_tags=written), 0
+        # A VM and its successor have one place, and a failed creation has none.
+        replaced = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
+        staying = [vm for vm in now.members.values() if vm.name not in replaced and not is_off(vm)]
         for pool in fleet.pools:
             counts = (recorded_count(pool, at) for at in (now, after))
             old, new = (pool.replicas if count is None else count for count in counts)
-            present = sum(pool_of(fleet, vm) is pool for vm in now.members.values())
+            present = sum(pool_of(fleet, vm) is pool for vm in staying)
             empty += max(0, old - max(new, present))
         # A write may be repeated.
         self.places_given_up[name] = max(self.places_given_up[name], empty)

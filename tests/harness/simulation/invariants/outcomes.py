@@ -661,7 +661,11 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     assert stall.observed is not None
     said, at = condition(stall, "Stalled"), stall.observed.observed_at - done.world.start
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
-    if stall.plan.desired == len(done.now.members) and not is_still_refused:
+    # That a creation will fail, and leave nothing to approve, is a change in Azure.
+    has_lost_creation = said.reason == "ApprovalNeeded" and any(
+        name not in done.now.members for name in stall.plan.creating
+    )
+    if stall.plan.desired == len(done.now.members) and not (is_still_refused or has_lost_creation):
         yield (
             f"{done.fleet.ref.name} has reached its spec by itself, "
             f"but was stalled at {at.total_seconds():.0f} s: {said.reason}: {said.message}"
@@ -698,7 +702,10 @@ def lacks_template_of_other_daemon(world: World, stall: PassReport) -> bool:
     said, options = condition(stall, "Stalled"), world.options
     has_own_store = options.coordination is Coordination.NONE and options.controllers > 1
     lacks_it = said.reason == Prevented.NEEDS_REPLACEMENT and "is not stored here" in said.message
-    return has_own_store and lacks_it
+    cannot_reimage = (
+        said.reason == Prevented.TEMPLATE_UNKNOWN and "a new OS disk needs" in said.message
+    )
+    return has_own_store and (lacks_it or cannot_reimage)
 
 
 def _has_spot_helper_instead(it: Situation) -> bool:
@@ -892,6 +899,9 @@ def few_creations(it: Situation, since: float, places: int) -> Iterator[str]:
     has_maintenance = Event.MAINTENANCE in it.world.events.happened
     follows_image = it.world.options.traits.follows_image
     most = places * (2 + len(it.fleet.operations) + has_maintenance + follows_image) + 2
+    # Repair stops only after three replacements have failed: docs/concepts/disruptions.md.
+    if it.fleet.repair and Event.LATE_IMAGE in it.world.events.happened:
+        most += 3 * sum(pool.replicas > 0 for pool in it.fleet.pools)
     if len(new) > most:
         yield f"{len(new)} new VMs for {places} places: {new}"
 
