@@ -293,14 +293,17 @@ def _wanted_again(
     if not replacements:
         return Counter()
     single = [vm for vm in context.by_phase.active if vm.owned and vm.name not in _doubles(context)]
-    beyond = len(single) - recorded.total()
+    present = by_pool(Counter(actual[vm.name] for vm in single))
+    wanted = Counter({pool.name: pool.count for pool in context.fleet.pools})
+    vacancies = (by_pool(recorded) & wanted) - present
+    beyond = len(single) + vacancies.total() - recorded.total()
     marked = [vm for vm in single if vm.name in context.marked_for_scale_in]
     given_up = single if beyond > len(marked) + replacements else marked
     unrecorded = Counter(actual[vm.name] for vm in single) - recorded
     unrecorded &= Counter(actual[vm.name] for vm in given_up)
     found: Counter[PoolVm] = Counter()
     for pool in context.fleet.pools:
-        room = pool.count - _of_pool(recorded, pool.name).total()
+        room = pool.count - by_pool(recorded)[pool.name]
         found += _first(terms, _of_pool(unrecorded, pool.name), room)
     return _first(terms, found, beyond)
 

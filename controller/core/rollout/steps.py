@@ -250,15 +250,21 @@ def _older_and_down(context: PlanningContext, pool: Pool, progress: Progress) ->
 
 
 def _overdue_on_their_own(context: PlanningContext, group: Sequence[Member]) -> set[str]:
-    """Return the VMs that have been degraded or silent for too long, unless they are so many that they have a common cause."""
-    in_doubt = sum(context.health[vm.name] is Answer.UNKNOWN for vm in group)
-    if in_doubt > 1 and 100 * in_doubt > outage.OUTAGE_PERCENT * len(group):
-        return set()
+    """Return the VMs that have been degraded or silent for too long, unless many became so together, for a common cause."""
+    in_doubt = (vm for vm in group if context.health[vm.name] is Answer.UNKNOWN)
+    starts = [context.availability[vm.name].since for vm in in_doubt]
+
+    def is_one_of_many(member: Member) -> bool:
+        began, near = context.since(member), outage.LONGEST_OUTAGE_OF_ONE
+        together = sum(start is None or abs(start - began) <= near for start in starts)
+        return together > 1 and 100 * together > outage.OUTAGE_PERCENT * len(group)
+
     # A source that says nothing at all may return.
     return {
         vm.name
         for vm in group
         if (found := context.availability[vm.name]).is_overdue(context.now) and not found.is_unheard
+        if not is_one_of_many(vm)
     }
 
 

@@ -739,3 +739,17 @@ def test_withdrawn_scale_in_costs_no_successor(lowered: int, *, drains: bool) ->
     web.edit(replicas=5)
     web.run(60)
     assert (web.names("delete"), len(web.vms)) == ([vm(5)], 5)
+
+
+def test_withdrawn_scale_in_beside_a_vacancy() -> None:
+    """A vacancy in another pool does not cost a replaced VM its successor when a scale-in is withdrawn."""
+    web = PricedFleet(2, **pools(a=4, b=2), drain={"timeoutMinutes": 30})
+    web.missing = 2
+    web.ask(vm(4))
+    web.edit(**pools(a=3, b=2))
+    web.one_pass()
+    web.region.delete_one(web.fleet.ref, vm(5))
+    web.skip(3)
+    web.edit(**pools(a=4, b=2))
+    web.run(90)
+    assert (len(web.vms), web.stalled) == (6, None)

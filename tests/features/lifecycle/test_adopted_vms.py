@@ -912,3 +912,17 @@ def test_lasting_outage_of_older_vms_stalls() -> None:
     assert f"{vm(3)} do not serve, which may be an outage" in web.said
     web.run(20)
     assert web.stalled == "RolloutStuck"
+
+
+def test_long_degraded_vms_hold_no_rollout() -> None:
+    """Two VMs that pass their probes, and have shown a failed operation since different days, are no outage."""
+    web = RunningFleet(replicas=1, update=quick(20))
+    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=6)
+    web.converge()
+    for serial in (2, 3):
+        degrade(web, vm(serial))
+        web.run(20)
+        web.skip(24 * 60)
+    web.edit(sizes=["Standard_D4s_v5"])
+    web.until(lambda: web.rollout.state == "Done")
+    assert (web.names("delete"), len(web.serving)) == ([vm(1)], 6)

@@ -29,7 +29,6 @@ from providers.operations import Reimage
 from providers.simulated.world import health
 from providers.simulated.world.capacity import zone_is_down
 from providers.simulated.world.lifecycle import Phase
-from tests.harness.crash import is_off
 from tests.harness.simulation import neighbour
 from tests.harness.simulation.ground_truth import SET_UP_SECONDS
 from tests.harness.simulation.invariant_checks import InvariantChecker
@@ -677,8 +676,9 @@ class DisruptionChecker(InvariantChecker):
         now, name = self.moment(fleet.ref), fleet.ref.name
         after, empty = replace(now, set_tags=written), 0
         # A VM and its successor have one place, and a failed creation has none.
-        replaced = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
-        staying = [vm for vm in now.members.values() if vm.name not in replaced and not is_off(vm)]
+        placed = [vm for vm in now.members.values() if vm.life.phase is not Phase.CREATE_FAILED]
+        replaced = {vm.tags.get(tags.REPLACES) for vm in placed}
+        staying = [vm for vm in placed if vm.name not in replaced]
         for pool in fleet.pools:
             counts = (recorded_count(pool, at) for at in (now, after))
             old, new = (pool.replicas if count is None else count for count in counts)

@@ -663,7 +663,8 @@ def stall_does_not_end_by_itself(done: Situation, stall: PassReport) -> Iterator
     is_still_refused = said.reason == Prevented.QUOTA and _has_spot_helper_instead(done)
     # That a creation will fail, and leave nothing to approve, is a change in Azure.
     has_lost_creation = said.reason == "ApprovalNeeded" and any(
-        name not in done.now.members for name in stall.plan.creating
+        name not in done.now.members and name not in done.world.checker.began_to_work
+        for name in stall.plan.creating
     )
     if stall.plan.desired == len(done.now.members) and not (is_still_refused or has_lost_creation):
         yield (
@@ -899,9 +900,12 @@ def few_creations(it: Situation, since: float, places: int) -> Iterator[str]:
     has_maintenance = Event.MAINTENANCE in it.world.events.happened
     follows_image = it.world.options.traits.follows_image
     most = places * (2 + len(it.fleet.operations) + has_maintenance + follows_image) + 2
-    # Repair stops only after three replacements have failed: docs/concepts/disruptions.md.
-    if it.fleet.repair and Event.LATE_IMAGE in it.world.events.happened:
-        most += 3 * sum(pool.replicas > 0 for pool in it.fleet.pools)
+    # Repair pauses only after three replacements have failed, and then tries again: docs/concepts/disruptions.md.
+    failing = (
+        it.world.events.outcomes_of(version_in(one)) for one in it.fleet.pools if one.replicas
+    )
+    if it.fleet.repair:
+        most += 3 * sum(TemplateOutcome.BECOMES_UNHEALTHY in found for found in failing)
     if len(new) > most:
         yield f"{len(new)} new VMs for {places} places: {new}"
 
