@@ -248,7 +248,8 @@ def _rollout(
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
     if waits := progress.waits:
         found = replace(found, starts_by_itself=waits.passes or waits.until is not None)
-        return replace(found, waits=waits.detail, until=waits.until, stuck=waits.stalls)
+        is_stuck = waits.stalls and not _is_ended_by_scale_in(context, pool, progress)
+        return replace(found, waits=waits.detail, until=waits.until, stuck=is_stuck)
     return _in_steps(found, context, pool, progress, draft)
 
 

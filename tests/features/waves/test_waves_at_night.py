@@ -251,3 +251,20 @@ def test_empty_pool_keeps_warm_vm() -> None:
 
 def _warm_images(world: ManyFleets) -> list[str]:
     return [vm.instance.image_version for vm in world.reports["prod"].observed.warm]
+
+
+def test_emptied_fleet_waits_for_no_wave() -> None:
+    """A fleet that waits for a wave which nothing starts is no longer stalled once its last VMs are being drained."""
+    world = ManyFleets(DEV_FIRST, ENVS, drain={"timeoutMinutes": 5})
+    world.services = [replace(one, samples=_NoMetrics()) for one in world.services]
+    one_vm = {"minReplicas": 1, "maxReplicas": 1, "stabilizationMinutes": 1}
+    world.edit("dev", replicas=None, autoscale=one_vm, scaleIn={"how": "Deallocate"})
+    world.run(2)
+    world.edit("dev", autoscale=one_vm | {"minReplicas": 0, "schedules": [PAST]})
+    world.run(20)
+    world.edit(*ENVS, template=template(NEW))
+    world.run(6)
+    assert _stalled(world) == {"prod": "Wave"}
+    world.edit("prod", replicas=0)
+    world.run(3)
+    assert (world.reports["prod"].plan.observed > 0, _stalled(world)) == (True, {})
