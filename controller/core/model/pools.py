@@ -81,6 +81,9 @@ def assign_pools(
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
+    # A failed creation may have been the only VM of a renamed pool. It has no data that an approval would protect.
+    failed = [vm for vm in others if classify(vm.instance, now) is Phase.FAILED_CREATE]
+    assignment.fill(failed, assignment.is_new_home)
     return assignment.pools
 
 
@@ -251,6 +254,10 @@ class _Assignment:
         """Whether no VM has the tag of a pool, except warm, kept or quarantined ones that have come from the pool of this one."""
         formers = {former for name, former in self._role_origins if name == pool.name}
         return not self._sizes[pool.name] and formers <= {member.pool}
+
+    def is_new_home(self, pool: Pool, member: Member) -> bool:
+        """Whether a pool without VMs has the template or the size of a VM."""
+        return self._is_empty(pool, member) and any(_fit(pool, member))
 
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""

@@ -694,3 +694,16 @@ def test_vm_left_out_takes_no_foreign_pause() -> None:
     web.edit(pools=[*twin, *pools(front=2)["pools"], *pools(NEW, back=1)["pools"]])
     web.run(40)
     assert web.images == {OLD: 3, NEW: 1}
+
+
+def test_failed_creation_follows_a_rename() -> None:
+    """A pool whose only VM is a failed creation is renamed without an approval."""
+    web = RunningFleet(**pools(blue=0, other=1))
+    now = web.region.clock.elapsed
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, 1, at=now),))
+    web.edit(**pools(blue=1, other=1))
+    web.until(lambda: web.sent("create"))
+    web.skip(5)
+    web.edit(**pools(front=1, other=1))
+    web.converge(30)
+    assert web.names("delete") == [vm(2)]
