@@ -32,7 +32,7 @@ from tests.harness.simulation.moments import pool_of, recorded_count, version_of
 from tests.harness.simulation.options import Event
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from providers.base import ScaleSetRef
     from tests.harness.simulation.spec_text import DesiredFleet
@@ -203,7 +203,8 @@ class People:
         """Whether a move between pools has filled the caps with new VMs that may serve. The missing one uses ``maxUnavailable``."""
         members = self._world.checker.moment(ref).members
         kept = (members.get(name or "") for name in self._waiting(ref, Prevented.AVAILABILITY))
-        return self._is_moving(ref) and any(vm and vm.life.phase is Phase.DEGRADED for vm in kept)
+        degraded = {vm.name for vm in kept if vm and vm.life.phase is Phase.DEGRADED}
+        return bool(degraded) and (self._is_moving(ref) or self._is_moving(ref, without=degraded))
 
     def _rollout_exceeds_limit(self, ref: ScaleSetRef, obstacle: str) -> bool:
         """Whether no template helps: the cost limit refuses voters, the VMs that an edit moves between pools, or Regular successors."""
@@ -215,7 +216,7 @@ class People:
         has_dearer = any(pool and pool.spot is None for pool in pools)
         return has_dearer and bool(self._waiting(ref, Prevented.COST_LIMIT))
 
-    def _is_moving(self, ref: ScaleSetRef) -> bool:
+    def _is_moving(self, ref: ScaleSetRef, without: Collection[str] = ()) -> bool:
         """Whether a pool is removed, or has more VMs than its spec allows while another one lacks some."""
         fleet, now = self._world.spec_of(ref), self._world.checker.moment(ref)
         assert fleet is not None
@@ -224,6 +225,7 @@ class People:
             vm
             for vm in now.members.values()
             if now.members.keys().isdisjoint(map(vm.tags.get, (REPLACES, SUBSTITUTE_FOR)))
+            if vm.name not in without
         )
         pools = [pool_of(fleet, vm) for vm in single]
         sizes = Counter(pool.name for pool in pools if pool)

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
+    from tests.harness.simulation.invariants.counts import AskedCount
     from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.spec_traits import Block
     from tests.harness.simulation.world import World
@@ -95,7 +96,7 @@ def _bounds(
 ) -> tuple[float, float] | None:
     """Return the same with overrides; None if one may have ended: by the clock, by an edit, or with the tags."""
     (low, high), at = _scheduled(world, fleet, pool, moment, lead), moment.at
-    overrides = world.events.overrides.get((fleet.ref.name, first_name(pool.name)), ())
+    overrides = _overrides(world, fleet, pool, moment)
     asked = next((found for found in overrides[::-1] if found.since <= at), None)
     if asked is None or at > asked.until + 60:
         return low, high
@@ -108,6 +109,18 @@ def _bounds(
     if asked.is_minimum:
         return max(low, asked.count), max(high, asked.count)
     return asked.count, asked.count
+
+
+def _overrides(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> list[AskedCount]:
+    """Return the overrides of a pool. One that gets the VMs of a removed pool may get its override: docs/concepts/placement.md."""
+    asked = {
+        name: found for (of, name), found in world.events.overrides.items() if of == fleet.ref.name
+    }
+    entry = _entry(pool, moment)
+    if asked.get(first_name(pool.name)) or not (entry and entry.state.override):
+        return asked.get(first_name(pool.name), [])
+    removed = asked.keys() - {first_name(other.name) for other in fleet.pools}
+    return [override for name in sorted(removed) for override in asked[name]]
 
 
 def _has_same(spec: Fleet, pool: Pool) -> bool:
@@ -225,7 +238,7 @@ def wrong_count(world: World, fleet: Fleet, pool: Pool, now: Moment) -> Iterator
         # Only the scale set shows whether an override has ended. The VMs that neither it nor the spec wants go in the end.
         entry = _entry(pool, now)
         kept = entry.state.override.replicas if entry and entry.state.override else 0
-        overrides = world.events.overrides[fleet.ref.name, first_name(pool.name)]
+        overrides = _overrides(world, fleet, pool, now)
         asked = max(override.count for override in overrides)
         if count > (most := max(pool.replicas, min(kept, asked))):
             yield f"pool {pool.name!r} has the count {count}, and needs at most {most}"
