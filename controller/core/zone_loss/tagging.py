@@ -66,7 +66,8 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     # After a move that a promise is owed, a substitute must go before the other VMs of its domain.
     busy.update(_in_domains_to_shrink(context, draft))
     # While other VMs come and go, the place that a helper has taken may yet get a better one.
-    if draft.placed or context.by_phase.deleting or context.decisions.replacing:
+    is_changing = draft.placed or context.by_phase.deleting or context.decisions.replacing
+    if is_changing or context.surplus():
         gaps = {vm.name for vm in draft.deleted if _leaves_gap(context, vm)}
         busy.update(vm.name for vm in misplaced_helpers.find_misplaced(context, gaps))
     # Whether a VM fits under a cost limit is decided when the work on the first VM of its place is over.

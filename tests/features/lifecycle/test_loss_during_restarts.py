@@ -11,7 +11,7 @@ from controller.core.model import tags
 from controller.spec.values import Action
 from providers.operations import SingleDelete, TagChange
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
-from tests.harness.running_fleet import RunningFleet, quick, vm
+from tests.harness.running_fleet import RunningFleet, pools, quick, vm
 
 
 def restarting(count: int) -> RunningFleet:
@@ -90,3 +90,16 @@ def test_drained_vm_returns_to_its_zone() -> None:
     web.ask(vm(1))
     web.converge()
     assert (len(web.zones), web.names("delete")) == (3, [vm(1), vm(4)])
+
+
+def test_lost_vm_returns_after_other_scale_in() -> None:
+    """The additional VM does not keep the place of a lost one because another pool is shrinking at that time."""
+    web = RunningFleet(**pools(a=3, b=2), update=quick(0, maxSurge=1), drain={"timeoutMinutes": 9})
+    first, lost, _ = sorted(name for name, one in web.vms.items() if one.tags[tags.POOL] == "a")
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [first]}])
+    web.until(lambda: web.sent("restart"))
+    web.by_hand(lost, SingleDelete())
+    web.missing = 1
+    web.edit(**pools(a=3, b=1))
+    web.converge()
+    assert len({one.zone for one in web.vms.values() if one.tags[tags.POOL] == "a"}) == 3
