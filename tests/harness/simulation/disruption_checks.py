@@ -115,6 +115,7 @@ class DisruptionChecker(InvariantChecker):
         seen_unhealthy: Those that did not work at some observation.
         created_with: The digest of the spec for which each VM was created.
         began_to_work: When each VM that has worked at some time was created.
+        approved_victims: The VMs that a scale-in has marked under an approved spec, and not given back since.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         workers_scaled_in: The workers that a scale-in has deleted while all VMs in the fullest zone of their pool were busy.
         places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
@@ -148,6 +149,7 @@ class DisruptionChecker(InvariantChecker):
         self.deletions_requested: set[str] = set()
         self.old_vms_taken: set[str] = set()
         self._lost_under_reused_name: set[str] = set()
+        self.approved_victims: dict[str, set[str]] = {}
         self.scaled_in_early: set[str] = set()
         self.workers_scaled_in: set[str] = set()
         self.places_given_up: Counter[str] = Counter()
@@ -601,7 +603,12 @@ class DisruptionChecker(InvariantChecker):
         for name in sorted((before.keys() | written.keys()) - _UNTRACED):
             if before.get(name) != written.get(name):
                 world.record.line(world.now, process.name, "writes", name, written.get(name))
-        for name, record in self.disruption_records_of(fleet.ref, written).items():
+        records = self.disruption_records_of(fleet.ref, written)
+        victims = {name for name, record in records.items() if record.reason == "ScaleIn"}
+        if not world.approved(fleet):
+            victims &= self.approved_victims.get(fleet.ref.name, set())
+        self.approved_victims[fleet.ref.name] = victims
+        for name, record in records.items():
             one = record.drained_at and self._disruption(
                 process, fleet, name, Action.DRAIN, str(record.reason)
             )
