@@ -81,9 +81,11 @@ def assign_pools(
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
-    # A failed creation may have been the only VM of a renamed pool. It has no data that an approval would protect.
-    failed = [vm for vm in others if classify(vm.instance, now) is Phase.FAILED_CREATE]
-    assignment.fill(failed, assignment.is_new_home)
+    # Failed creations have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
+    have_all_failed = all(classify(vm.instance, now) is Phase.FAILED_CREATE for vm in others)
+    if have_all_failed and all((vm.pool or "") in by_name for vm in with_role):
+        for member in others:
+            assignment.add_to_empty(member)
     return assignment.pools
 
 
@@ -255,10 +257,6 @@ class _Assignment:
         formers = {former for name, former in self._role_origins if name == pool.name}
         return not self._sizes[pool.name] and formers <= {member.pool}
 
-    def is_new_home(self, pool: Pool, member: Member) -> bool:
-        """Whether a pool without VMs has the template or the size of a VM."""
-        return self._is_empty(pool, member) and any(_fit(pool, member))
-
     def may_continue(self, pool: Pool, member: Member) -> bool:
         """Whether a VM has the template of a pool. Pools often differ in nothing but their sizes, so it must fit these, too."""
         sizes = self._sizes[pool.name]
@@ -328,6 +326,13 @@ class _Assignment:
         same_template = [pool for pool in pools if _has_template(pool, member)]
         same_size = [pool for pool in pools if _has_size(pool, member)]
         self._assign(member, same_template or same_size or pools)
+
+    def add_to_empty(self, member: Member) -> None:
+        """Assign a VM to the pool without VMs that has its template, or else its size."""
+        empty = [pool for pool in self._fleet.pools if self._is_empty(pool, member)]
+        best = max((_fit(pool, member) for pool in empty), default=())
+        if any(best) and member.name not in self.pools:
+            self._assign(member, [pool for pool in empty if _fit(pool, member) == best])
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:
         """Assign an evicted VM of a renamed pool to the pool that its neighbours belong to now."""

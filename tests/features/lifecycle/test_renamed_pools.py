@@ -27,7 +27,8 @@ from providers.simulated.world.scenario import (
     CreationOutcome,
 )
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -696,14 +697,50 @@ def test_vm_left_out_takes_no_foreign_pause() -> None:
     assert web.images == {OLD: 3, NEW: 1}
 
 
-def test_failed_creation_follows_a_rename() -> None:
-    """A pool whose only VM is a failed creation is renamed without an approval."""
-    web = RunningFleet(**pools(blue=0, other=1))
+def _fail_creations(web: RunningFleet, count: int) -> None:
     now = web.region.clock.elapsed
-    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, 1, at=now),))
-    web.edit(**pools(blue=1, other=1))
+    web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, count, at=now),))
+
+
+@pytest.mark.parametrize(("before", "after"), [(1, 1), (2, 1), (2, 0)])
+def test_failed_creations_follow_a_rename(before: int, after: int) -> None:
+    """A pool whose only VMs are failed creations is renamed without an approval, also if it shrinks."""
+    web = RunningFleet(**pools(blue=0, other=1))
+    _fail_creations(web, before)
+    web.edit(**pools(blue=before, other=1))
     web.until(lambda: web.sent("create"))
     web.skip(5)
-    web.edit(**pools(front=1, other=1))
+    web.edit(**pools(front=after, other=1))
     web.converge(30)
-    assert web.names("delete") == [vm(2)]
+    assert len(web.names("delete")) == before
+
+
+class _KeepingFleet(ScalingFleet):
+    """The deallocated VMs of one pool use no surge of another."""
+
+    def ceiling(self) -> int:
+        return super().ceiling() + len(self.deallocated)
+
+
+def test_failed_creation_misleads_no_kept_vm() -> None:
+    """Kept VMs go to the renamed pool with their template, although a failed creation of another pool has their size."""
+
+    def scaled(**least: int) -> list[dict[str, Any]]:
+        return [
+            {"name": name, "sizes": SIZES, "template": template(image), "autoscale": rules}
+            for (name, count), image in zip(least.items(), (OLD, NEW), strict=True)
+            for rules in [autoscale(count, 4, stabilizationMinutes=1)]
+        ]
+
+    spec = pools() | {"pools": scaled(blue=0, green=2)}
+    web = _KeepingFleet(0, **spec, scaleIn={"how": "Deallocate"}, update=quick())
+    web.missing, kept = 2, set(web.vms)
+    web.edit(pools=scaled(blue=0, green=0))
+    web.run(40)
+    _fail_creations(web, 1)
+    web.edit(pools=scaled(blue=1, green=0))
+    web.until(lambda: web.sent("create"))
+    web.skip(5)
+    web.edit(pools=scaled(front=1, back=2))
+    web.run(30)
+    assert {name for name in web.serving if web.vms[name].tags[tags.POOL] == "back"} == kept

@@ -200,7 +200,7 @@ class People:
         )
 
     def _moves_to_degraded_vms(self, ref: ScaleSetRef) -> bool:
-        """Whether a move between pools has filled the caps with new VMs that may serve. The missing one uses ``maxUnavailable``."""
+        """Whether a move between pools has filled the caps with new VMs that may serve, and that the floor keeps."""
         members = self._world.checker.moment(ref).members
         kept = (members.get(name or "") for name in self._waiting(ref, Prevented.AVAILABILITY))
         degraded = {vm.name for vm in kept if vm and vm.life.phase is Phase.DEGRADED}

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.replicas import parse_counts
 from controller.core.model.tag_values import joined
-from controller.core.model.tags import REPLACES, REPLICAS, SUBSTITUTE_FOR
+from controller.core.model.tags import FORMER_POOL, POOL, REPLACES, REPLICAS, SUBSTITUTE_FOR
 from controller.core.rollout.progress import key_of_pool
 from providers.base import ScaleSetRequest
 from tests.harness.simulation.moments import first_name, pool_of, recorded_count
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool
     from tests.harness.simulation.change import Change
     from tests.harness.simulation.disruption_checks import DisruptionChecker
-    from tests.harness.simulation.invariants.counts import AskedCount
     from tests.harness.simulation.moments import Moment
     from tests.harness.simulation.spec_traits import Block
     from tests.harness.simulation.world import World
@@ -120,7 +119,11 @@ def _overrides(world: World, fleet: Fleet, pool: Pool, moment: Moment) -> list[A
     if asked.get(first_name(pool.name)) or not (entry and entry.state.override):
         return asked.get(first_name(pool.name), [])
     removed = asked.keys() - {first_name(other.name) for other in fleet.pools}
-    return [override for name in sorted(removed) for override in asked[name]]
+    own = (vm for vm in moment.members.values() if vm.tags.get(POOL) == pool.name)
+    oldest = min((vm.created_at for vm in own if FORMER_POOL not in vm.tags), default=inf)
+    # A pool that has had VMs of its own since before an override was not empty.
+    found = (override for name in removed for override in asked[name] if override.since < oldest)
+    return sorted(found, key=lambda override: override.since)
 
 
 def _has_same(spec: Fleet, pool: Pool) -> bool:

@@ -350,7 +350,7 @@ def large_edits_are_approved(
     is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
     if not is_removal or fleet.absent or world.approved(fleet) or _is_unedited(truth, fleet):
         return
-    # An approved edit of autoscale has lowered the count, and a later one that does not raise it ends none of its drains.
+    # An approved edit of autoscale has lowered the count, and the drains that it has begun go on after a later one.
     were_approved = truth.approved_victims.get(change.ref.name, set()).issuperset(change.names)
     if fleet.pools[0].autoscale and were_approved and not is_old_vm:
         return
