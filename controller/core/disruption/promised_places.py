@@ -19,11 +19,12 @@ from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
 from controller.core.model.availability import Answer, Phase
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.model.serials import number_of
 from controller.core.model.topology import for_scale_in
 from controller.core.placement.offerings import PoolOfferings
 from controller.core.placement.spot_mix import split_by_priority
 from controller.core.placement.successor_places import Awaited, refusal
-from controller.core.placement.vacated import Vacated, read_vacated
+from controller.core.placement.vacated import read_vacated
 from controller.core.protection.disruption_blockers import LASTING, is_off_on_purpose
 from controller.core.rollout import advance, failures, members, outage, second_try
 from controller.core.scaling.misplaced_helpers import find_misplaced
@@ -578,16 +579,25 @@ def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
     for member in draft.deleted:
         if is_bound(context, member, reasons[member.name]):
             had |= _before_deletion(context, member)
-    down: frozenset[str] = frozenset()
-    if any(failures.is_watched(context, *rollout) for rollout in advance.running(context)):
-        # A scale-in may only deallocate its VM, which would count twice when it runs again.
-        replaced = {name for name, reason in reasons.items() if reason is not Reason.SCALE_IN}
-        deleted = (member for member in outage.old_vms_down(context) if member.name in replaced)
-        down = second_try.still_down(context, stored.down.union(context.domains(deleted)))
-    text = Vacated(had, down, kept_promises.earlier_sizes(context, draft.deleted, had)).text
+    sizes = kept_promises.earlier_sizes(context, draft.deleted, had)
+    text = replace(stored, had=had, sizes=sizes, signs=_signs_of_outages(context, reasons)).text
     if text != tag_values.read(context.observed, tags.VACATED):
         draft.records[tags.VACATED] = text
     draft.blocked += _refused_moves(context, draft)
+
+
+def _signs_of_outages(context: PlanningContext, deleted: Mapping[str, Reason]) -> dict[str, str]:
+    """Return by domain the number of an old VM that was down when it was replaced, for as long as a rollout may need that."""
+    if not any(failures.is_watched(context, *rollout) for rollout in advance.running(context)):
+        return {}
+    stored = read_vacated(context.observed)
+    signs = dict(stored.signs)
+    for member in outage.old_vms_down(context):
+        domain = context.topology.domain_of(member)
+        # A scale-in may only deallocate its VM, which would count twice when it runs again.
+        if deleted.get(member.name) not in {None, Reason.SCALE_IN} and domain not in stored.down:
+            signs[domain] = str(number_of(member))
+    return {domain: signs[domain] for domain in second_try.still_down(context, frozenset(signs))}
 
 
 def _pools_with_unproven_vms(context: PlanningContext) -> set[str]:

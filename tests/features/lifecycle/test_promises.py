@@ -1221,3 +1221,17 @@ def test_move_into_the_zone_of_a_helper(silent: tuple[int, ...], drain: Any) -> 
     web.edit(OLD)
     web.until(lambda: silence() or web.last.converged)
     assert (web.zones, web.images) == (EVEN, {OLD: 6})
+
+
+def test_undeleted_vm_makes_no_zone_suspect() -> None:
+    """The only VM of a zone is down, and does not count twice because its deletion for a rollout was recorded and has failed."""
+    web = RunningFleet(update=quick(maxSurge=0, maxUnavailable=1))
+    web.region.make_unhealthy(vm(3))
+    web.run(15)
+    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.FORBIDDEN, times=99),))
+    web.edit(NEW)
+    web.until(lambda: "!" in web.tags.get(tags.VACATED, ""))
+    web.scenario(failures=())
+    web.new_process()
+    web.one_pass()
+    assert (web.names("delete"), "ZoneSuspect" in web.waits) == ([vm(3)], False)
