@@ -301,8 +301,9 @@ def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mi
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
         is_pending_in_place = first.stage is Stage.PENDING and first.action is not Action.REPLACE
-        # After repeated refusals, the other work may be attempts without an end.
+        # After repeated refusals, the other work may be attempts without an end, until it has its additional VM.
         keeps_failing = sum(refusal.failures for refusal in recorded_refusals(observed)) > 1
+        keeps_failing &= plan.observed - len(plan.creating) <= plan.desired
         stall = _stall_of(first, first.waits, observed.observed_at)
         yield replace(stall, ends_with_vm=is_pending_in_place and not keeps_failing)
 

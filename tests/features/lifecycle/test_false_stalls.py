@@ -308,7 +308,8 @@ def test_surplus_worker_awaits_its_repair() -> None:
     assert stall_before(web, lambda: web.last.converged) is None
 
 
-def test_request_for_stopped_vm_stalls_last() -> None:
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_request_for_stopped_vm_stalls_last(*, is_refused: bool) -> None:
     """A restart that waits for a deallocated VM stalls its fleet only when no other work is left that could delete that VM."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
     web.missing = 1
@@ -316,7 +317,11 @@ def test_request_for_stopped_vm_stalls_last() -> None:
     web.skip(5)
     web.ask(vm(1), action=Action.RESTART)
     web.ask(vm(2))
-    assert stall_before(web, lambda: web.sent("delete")) is None
+    if is_refused:
+        web.edit(sizes=[*SIZES, OTHER], placement={"zones": ["1", "2", "3"], "maxSkew": 2})
+        web.scenario(capacity=(CapacityLimit(0, zone=web.vms[vm(2)].zone),))
+        web.until(lambda: web.sent("drain"))
+    assert stall_before(web, lambda: vm(2) in web.names("delete")) is None
     web.until(lambda: web.stalled == "SwitchedOff", 10)
 
 
