@@ -35,6 +35,7 @@ class SimulatedHooks:
         self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
         self._closed: set[str] = set()
+        self._not_reopened: set[str] = set()
         self._broken_before: set[str] = set()
         self._unhealthy_before: set[str] = set()
         self.drained: dict[str, dict[object, bool]] = {}
@@ -52,6 +53,10 @@ class SimulatedHooks:
         """Whether a hook hides the recovery of a VM that reported itself unhealthy. One that was only silent keeps its drain."""
         return self.hides_recovery(name) and name in self._unhealthy_before
 
+    def has_left_closed(self, name: str) -> bool:
+        """Whether a VM still fails its probe by a hook that was done, because ``Cancel`` has failed."""
+        return self._world.options.hooks_fail_probe and name in self._not_reopened
+
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
         """Return an observation in which the drained VMs fail their probes, if the hooks of this run work like that."""
         if not (self._world.options.hooks_fail_probe and self.drained):
@@ -68,6 +73,7 @@ class SimulatedHooks:
         """Undo what hooks have done to the VM of this name."""
         self.drained.pop(name, None)
         self._closed.discard(name)
+        self._not_reopened.discard(name)
         self._broken_before.discard(name)
         self._unhealthy_before.discard(name)
 
@@ -83,6 +89,12 @@ class SimulatedHooks:
         world.maybe_kill(process, Fault.CRASH_ANSWERED)
         now = world.region.clock.now
         return tuple(HookAnswer(*pair, now) for pair in zip(calls, results, strict=True))
+
+    def _cancel(self, name: str, result: HookResult) -> None:
+        if result is HookResult.DONE:
+            self.forget(name)
+        elif result is HookResult.FAILED and name in self._closed:
+            self._not_reopened.add(name)
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
         world, result = self._world, HookResult.DONE
@@ -106,8 +118,8 @@ class SimulatedHooks:
                     self._unhealthy_before.add(call.member)
             self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
             self._closed |= {call.member} if result is HookResult.DONE else set()
-        elif call.phase is HookPhase.CANCEL and result is HookResult.DONE:
-            self.forget(call.member)
+        elif call.phase is HookPhase.CANCEL:
+            self._cancel(call.member, result)
         elif call.phase is HookPhase.GONE and result is HookResult.DONE:
             self.cleaned_up.add(call.member)
         world.record.hit(f"hook {call.phase} {result}")

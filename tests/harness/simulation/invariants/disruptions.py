@@ -565,6 +565,9 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     is_done = is_done or (
         PROCESS.get() in answers and truth.world.hooks.prolongs_failed_probe(name)
     )
+    # If Cancel fails after a restart, the probe counts again: docs/concepts/disruptions.md. The earlier drain is still in effect.
+    was_restarted = bool(one.vm.operations)
+    is_done = is_done or (was_restarted and truth.world.hooks.has_left_closed(name))
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
     elif not drain.hooks and not is_over:
