@@ -82,9 +82,10 @@ def assign_pools(
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
     # Failed creations have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
-    have_all_failed = all(classify(vm.instance, now) is Phase.FAILED_CREATE for vm in others)
+    left = [vm for vm in others if vm.name not in assignment.pools]
+    have_all_failed = all(classify(vm.instance, now) is Phase.FAILED_CREATE for vm in left)
     if have_all_failed and all((vm.pool or "") in by_name for vm in with_role):
-        for member in others:
+        for member in left:
             assignment.add_to_empty(member)
     return assignment.pools
 

@@ -744,3 +744,15 @@ def test_failed_creation_misleads_no_kept_vm() -> None:
     web.edit(pools=scaled(front=1, back=2))
     web.run(30)
     assert {name for name in web.serving if web.vms[name].tags[tags.POOL] == "back"} == kept
+
+
+def test_failed_creation_beside_another_rename() -> None:
+    """Two pools are renamed without an approval, although the only VM of one is a failed creation."""
+    web = RunningFleet(**pools(blue=0, green=1))
+    _fail_creations(web, 1)
+    web.edit(**pools(blue=1, green=1))
+    web.until(lambda: web.sent("create"))
+    web.skip(5)
+    web.edit(**pools(front=1, back=1))
+    web.run(30)
+    assert (web.stalled, web.names("delete")) == (None, [vm(2)])
