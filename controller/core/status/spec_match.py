@@ -29,6 +29,7 @@ from controller.core.model.phrases import counted, some
 from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
+from controller.core.model.tags import REPLACES
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
 from controller.core.status.failing_creations import lack_of_capacity, recorded_refusals
@@ -303,9 +304,15 @@ def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mi
         is_pending_in_place = first.stage is Stage.PENDING and first.action is not Action.REPLACE
         # After repeated refusals, the other work may be attempts without an end, until it has its additional VM.
         keeps_failing = sum(refusal.failures for refusal in recorded_refusals(observed)) > 1
-        keeps_failing &= plan.observed - len(plan.creating) <= plan.desired
+        keeps_failing &= not _has_additional_vm(observed)
         stall = _stall_of(first, first.waits, observed.observed_at)
         yield replace(stall, ends_with_vm=is_pending_in_place and not keeps_failing)
+
+
+def _has_additional_vm(observed: Observed) -> bool:
+    """Whether a VM runs that was created for work on another one, which still exists."""
+    names = {vm.name for vm in observed.owned}
+    return any(vm.is_normal and vm.instance.tags.get(REPLACES) in names for vm in observed.owned)
 
 
 def _in_shrinking_pools(fleet: Fleet, observed: Observed, plan: Plan) -> set[str]:

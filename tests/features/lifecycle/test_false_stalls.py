@@ -778,3 +778,23 @@ def test_last_proven_vm_awaits_its_wave() -> None:
     assert "the last VM with the earlier" in world.reports["prod"].plan.blocked[0].detail
     assert _stall_of_prod(world) is None
     world.until(lambda: len(world.images("prod")) == 1)
+
+
+@pytest.mark.parametrize("has_surplus", [False, True])
+def test_only_additional_vm_ends_stall(*, has_surplus: bool) -> None:
+    """Neither a hung creation nor a held VM of another pool passes for the additional VM of other work, so the stall lasts."""
+    web = RunningFleet(**pools(a=3, b=1), update={"maxSurge": 2})
+    web.missing = 2
+    own = [name for name, one in web.vms.items() if one.tags[tags.POOL] == "a"]
+    web.by_hand(own[0], PowerOperation.DEALLOCATE)
+    web.skip(5)
+    if has_surplus:
+        web.hold(*(web.vms.keys() - set(own)))
+        web.edit(**pools(a=3, b=0))
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, 99, at=web.region.clock.elapsed),))
+    web.ask(own[0], action=Action.RESTART)
+    web.ask(own[1])
+    web.until(lambda: web.stalled, 90)
+    for _ in range(45):
+        web.run(1)
+        assert web.stalled
