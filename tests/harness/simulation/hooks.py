@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from math import inf
 from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookPhase, HookResult
@@ -34,7 +35,7 @@ class SimulatedHooks:
         self._world = world
         self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
-        self._closed: set[str] = set()
+        self._closed: dict[str, float] = {}
         self._not_reopened: set[str] = set()
         self._broken_before: set[str] = set()
         self._unhealthy_before: set[str] = set()
@@ -72,7 +73,7 @@ class SimulatedHooks:
     def forget(self, name: str) -> None:
         """Undo what hooks have done to the VM of this name."""
         self.drained.pop(name, None)
-        self._closed.discard(name)
+        self._closed.pop(name, None)
         self._not_reopened.discard(name)
         self._broken_before.discard(name)
         self._unhealthy_before.discard(name)
@@ -90,10 +91,15 @@ class SimulatedHooks:
         now = world.region.clock.now
         return tuple(HookAnswer(*pair, now) for pair in zip(calls, results, strict=True))
 
-    def _cancel(self, name: str, result: HookResult) -> None:
+    def _drain(self, name: str, result: HookResult) -> None:
+        self.drained.setdefault(name, {})[PROCESS.get()] = result is HookResult.DONE
+        if result is HookResult.DONE:
+            self._closed.setdefault(name, self._world.now)
+
+    def _cancel(self, name: str, result: HookResult, operated_at: float) -> None:
         if result is HookResult.DONE:
             self.forget(name)
-        elif result is HookResult.FAILED and name in self._closed:
+        elif result is HookResult.FAILED and operated_at >= self._closed.get(name, inf):
             self._not_reopened.add(name)
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
@@ -116,10 +122,11 @@ class SimulatedHooks:
                 self._broken_before.add(call.member)
                 if vm and health.of(vm, world.region.scenario, world.now) is Health.UNHEALTHY:
                     self._unhealthy_before.add(call.member)
-            self.drained.setdefault(call.member, {})[PROCESS.get()] = result is HookResult.DONE
-            self._closed |= {call.member} if result is HookResult.DONE else set()
+            self._drain(call.member, result)
         elif call.phase is HookPhase.CANCEL:
-            self._cancel(call.member, result)
+            self._cancel(
+                call.member, result, vm.operations[-1].at if vm and vm.operations else -inf
+            )
         elif call.phase is HookPhase.GONE and result is HookResult.DONE:
             self.cleaned_up.add(call.member)
         world.record.hit(f"hook {call.phase} {result}")

@@ -566,8 +566,7 @@ def drained_first(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
         PROCESS.get() in answers and truth.world.hooks.prolongs_failed_probe(name)
     )
     # If Cancel fails after a restart, the probe counts again: docs/concepts/disruptions.md. The earlier drain is still in effect.
-    was_restarted = bool(one.vm.operations)
-    is_done = is_done or (was_restarted and truth.world.hooks.has_left_closed(name))
+    is_done = is_done or truth.world.hooks.has_left_closed(name)
     if not (is_down or may_skip):
         yield f"{one}: it still gets new connections"
     elif not drain.hooks and not is_over:
