@@ -332,7 +332,7 @@ class _Assignment:
         """Assign a VM to the pool without VMs that has its template, or else its size."""
         empty = [pool for pool in self._fleet.pools if self._is_empty(pool, member)]
         best = max((_fit(pool, member) for pool in empty), default=())
-        if any(best) and member.name not in self.pools:
+        if any(best):
             self._assign(member, [pool for pool in empty if _fit(pool, member) == best])
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:

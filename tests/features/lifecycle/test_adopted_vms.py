@@ -841,15 +841,20 @@ def test_outage_of_older_vms_passes_no_step(health: Health) -> None:
     assert web.stalled
 
 
-def test_silence_of_older_vms_widens_no_step() -> None:
-    """No further VM is replaced during a bake time if all the older VMs that fill the step go silent together."""
-    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 4, "bakeMinutes": 600}]))
+def _fill_step_with_older_vms(web: RunningFleet) -> None:
+    """Grow to ten VMs with a new size, and half an hour later begin the rollout that drops the earlier one."""
     web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=10)
     web.converge()
     web.skip(30)
     web.edit(sizes=["Standard_D4s_v5"])
     web.run(5)
     web.forget()
+
+
+def test_silence_of_older_vms_widens_no_step() -> None:
+    """No further VM is replaced during a bake time if all the older VMs that fill the step go silent together."""
+    web = RunningFleet(replicas=6, update=quick(steps=[{"members": 4, "bakeMinutes": 600}]))
+    _fill_step_with_older_vms(web)
     web.missing = 4
     for serial in range(7, 11):
         set_health(web, vm(serial), Health.UNKNOWN)
@@ -878,12 +883,7 @@ def test_older_vm_leaves_its_place(members: int) -> None:
 def test_short_failure_widens_no_step(budget: dict[str, int]) -> None:
     """If the older VM that fills a step is unhealthy for two minutes, no other VM gets the new size."""
     web = RunningFleet(replicas=9, update=quick(600, **budget))
-    web.edit(sizes=["Standard_D4s_v5", *SIZES], replicas=10)
-    web.converge()
-    web.skip(30)
-    web.edit(sizes=["Standard_D4s_v5"])
-    web.run(5)
-    web.forget()
+    _fill_step_with_older_vms(web)
     set_health(web, vm(10), Health.UNHEALTHY)
     web.run(3)
     set_health(web, vm(10), Health.HEALTHY)

@@ -11,6 +11,7 @@ from controller.core import guard
 from controller.core.model import tags
 from controller.core.model.hooks import HookResult
 from controller.core.model.serials import serial_of
+from controller.core.placement.vacated import read_vacated
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority, TagChange
 from providers.simulated.world.scenario import (
@@ -1235,3 +1236,12 @@ def test_undeleted_vm_makes_no_zone_suspect() -> None:
     web.new_process()
     web.one_pass()
     assert (web.names("delete"), "ZoneSuspect" in web.waits) == ([vm(3)], False)
+
+
+@pytest.mark.parametrize(("entry", "down"), [("2!", {"2"}), ("2!9", {"2"}), ("2!1", set())])
+def test_sign_of_outage_needs_deleted_vm(entry: str, down: set[str]) -> None:
+    """An entry of ``evenkeel-vacated`` counts unless it names a VM that still exists. Earlier versions name none."""
+    web = RunningFleet()
+    web.write_tags({**web.tags, tags.VACATED: entry})
+    found = read_vacated(web.preview().observed)
+    assert (found.down, found.text) == (down, entry)
