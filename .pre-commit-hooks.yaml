@@ -4,6 +4,7 @@
   description: Reports all errors in all specs. Needs neither network nor an Azure account.
   entry: evenkeel validate
   language: python
+  language_version: python3.15
   # Validates the whole directory instead of the changed files, because two specs can name the same scale set.
   # For specs in another directory, set `files` and `args`.
   files: ^specs/

@@ -1,6 +1,6 @@
 # The build stage installs Evenkeel with pip; the final image contains neither pip nor build tools.
-# To pin the base image: make image BASE=python:3.13-slim@sha256:...
-ARG BASE=python:3.13-slim
+# To pin the base image: make image BASE=python:3.15-slim@sha256:...
+ARG BASE=python:3.15-slim
 
 FROM ${BASE} AS build
 WORKDIR /src

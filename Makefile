@@ -8,7 +8,6 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 RUNTIME_STAMP := $(VENV)/.runtime
 WORKERS ?= 2
-OLDEST_VENV ?= .venv-oldest
 FUZZ_VENV ?= .venv-fuzz
 MUTANTS_VENV ?= .venv-mutants
 MODULES ?=
@@ -17,23 +16,21 @@ SEEDS ?= 1000
 FIRST ?= 0
 # The fast tests: no processes, no long simulations, and not the tests of the test tools.
 FAST := -m 'not slow' --ignore=tests/harness
-# Slow tests whose results depend most on the version of Python.
-BY_VERSION := tests/cli/test_start_up.py tests/released tests/harness/simulation/test_coverage.py
 DAYS ?= 365
 
 # Without cached bytecode each start of evenkeel takes a second longer, and the tests start it hundreds of times.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: pictures help demo test oldest thorough check fast lint types format schema golden docs simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
+.PHONY: pictures help demo test thorough check fast lint types format schema golden docs simulate crashpoints soak planted clients leases oav bicep browser prometheus etcd wheel image bench bench-clients bench-scale daemon-proof torture lock clean fuzz mutants
 
 help: ## list the everyday targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@echo "Other targets: tests/harness/README.md"
 
 $(RUNTIME_STAMP): requirements.lock pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
-	  || { echo "evenkeel needs Python 3.11 or newer; try: make PYTHON=python3.12" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15))' \
+	  || { echo "evenkeel needs Python 3.15 or newer; try: make PYTHON=python3.15" >&2; exit 1; }
 	@test -x $(BIN)/python || "$(PYTHON)" -m venv $(VENV)
 	@echo "installing evenkeel's packages into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements.lock
@@ -70,11 +67,6 @@ etcd: $(RUNTIME_STAMP)
 # Two extra workers, because tests with real processes mostly wait. Each worker costs up to half a minute of imports.
 test: $(STAMP) browser prometheus etcd ## run the tests, with a sample of their seeds and variants
 	@$(BIN)/python -m pytest -n $$(($(WORKERS) + 2)) --dist worksteal -q
-
-oldest:
-	@$(MAKE) --no-print-directory PYTHON=python3.11 VENV=$(OLDEST_VENV) $(OLDEST_VENV)/.installed
-	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q $(FAST)
-	@$(OLDEST_VENV)/bin/python -m pytest -n $(WORKERS) --dist worksteal -q -m slow $(BY_VERSION)
 
 thorough: $(STAMP) browser prometheus etcd ## run all tests with all cases, of which `make test` samples a part
 	@EVENKEEL_THOROUGH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
@@ -182,4 +174,4 @@ lock:
 	@uv pip compile --quiet --universal --generate-hashes --no-header --no-annotate --group mutants pyproject.toml -c requirements-dev.lock -o requirements-mutants.lock
 
 clean: ## delete environments and generated files
-	@rm -rf $(VENV) $(OLDEST_VENV) .venv-az .venv-terraform $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist site
+	@rm -rf $(VENV) .venv-az .venv-terraform $(FUZZ_VENV) .fuzz $(MUTANTS_VENV) mutants tests/harness/clients/node/node_modules tests/harness/fakes/node/node_modules tests/harness/clients/oav/node_modules .mypy_cache .ruff_cache .pytest_cache .hypothesis .evenkeel dist site

@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.cli.simulate.rollout_bound import average_seconds, region_times
 from controller.cli.simulate.run_simulation import START
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import OrphanQuery, ScaleSetRef, ScaleSetSnapshot
 
-T = TypeVar("T")
 
 _DAY = 86400
 _SUBSCRIPTION = "00000000-0000-0000-0000-000000000000"
@@ -109,11 +108,11 @@ class _Counting(Middleware):
         self.requests["by name"] += len(names)
         return await super().protected_instances(ref, names)
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         self.requests["other reads"] += call is not Call.CATALOG
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         del change
         self.requests["changes"] += 1
         return await call_next()

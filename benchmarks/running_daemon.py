@@ -12,12 +12,11 @@ import urllib.error
 import urllib.request
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
 ROOT = Path(__file__).resolve().parent.parent
 SUBSCRIPTION = "00000000-0000-0000-0000-000000000000"
@@ -121,7 +120,7 @@ class RunningDaemon:
         except urllib.error.HTTPError as error:
             error.close()
             return ""
-        except (urllib.error.URLError, ConnectionError, TimeoutError):
+        except urllib.error.URLError, ConnectionError, TimeoutError:
             return ""
 
     def is_ready(self) -> bool:
@@ -150,7 +149,7 @@ class RunningDaemon:
         return self.process.wait(timeout=30)
 
 
-def wait_for(
+def wait_for[T](
     condition: Callable[[], T], timeout_seconds: float, output: Callable[[], str] = str
 ) -> T:
     """Wait until ``condition()`` is true and return its value. A timeout ends the program and prints ``output()``."""

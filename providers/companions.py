@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cache
-from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from providers.moved import forward
 
@@ -132,7 +132,7 @@ class StopProtection:
     protection: Protection
 
 
-CompanionChange: TypeAlias = Associate | Dissociate | Protect | StopProtection
+CompanionChange = Associate | Dissociate | Protect | StopProtection
 
 
 @runtime_checkable

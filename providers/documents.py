@@ -8,11 +8,9 @@ from __future__ import annotations
 import gc
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
-T = TypeVar("T")
-
-Places: TypeAlias = "Mapping[str | int, Places]"
+type Places = Mapping[str | int, Places]
 """The keys and indexes that lead to some texts of a document, as a tree."""
 
 NAME_MARK = "\0"
@@ -22,14 +20,14 @@ _MAPPINGS = (dict, Mapping)
 """A union would be created again for each check."""
 
 
-def mapping_in(parent: Mapping[str, T], name: str) -> Mapping[str, T]:
+def mapping_in[T](parent: Mapping[str, T], name: str) -> Mapping[str, T]:
     """The mapping under ``name``; empty if there is none."""
     value = parent.get(name)
     # Most are missing or dictionaries; checking for Mapping alone takes ten times as long.
     return value if value is not None and isinstance(value, _MAPPINGS) else {}
 
 
-def mappings_in(parent: Mapping[str, T], name: str) -> list[Mapping[str, T]]:
+def mappings_in[T](parent: Mapping[str, T], name: str) -> list[Mapping[str, T]]:
     """The mappings in the list under ``name``; empty if there is none."""
     value = parent.get(name)
     if not value:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from providers.companions import CompanionProvider
 from providers.early_warnings import ExpiryReader, ImageFacts
@@ -47,8 +47,6 @@ if TYPE_CHECKING:
     from providers.migration import OldSet, OldVmChange
     from providers.monitoring import MetricQuestion, MetricSeries
     from providers.slots import DiskGrowth, ResourceRequest, SlotResource
-
-T = TypeVar("T")
 
 
 def reads_parts(provider: Provider) -> bool:
@@ -117,12 +115,12 @@ class Middleware:
 
     inner: Provider
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Called around each read."""
         del call
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Called around each change. To stop a change, raise a ``ProviderError`` instead of calling ``call_next``."""
         del change
         return await call_next()

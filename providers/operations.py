@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from providers.moved import forward
 
@@ -100,7 +100,7 @@ class Reimage:
         return PowerOperation.REIMAGE.value
 
 
-Operation: TypeAlias = (
+Operation = (
     TagChange
     | SingleDelete
     | InstallExtension
@@ -111,7 +111,7 @@ Operation: TypeAlias = (
     | PowerOperation
     | LockChange
 )
-SweepOperation: TypeAlias = TagChange | SingleDelete
+SweepOperation = TagChange | SingleDelete
 
 
 @dataclass(frozen=True, slots=True)

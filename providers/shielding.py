@@ -1,21 +1,19 @@
 """Waits for work that must continue when the waiting task is cancelled.
 
-Since Python 3.14, ``asyncio.shield`` logs a traceback if the work fails after one caller was cancelled, even if other
+In Python 3.15.0, ``asyncio.shield`` logs a traceback if the work fails after one caller was cancelled, even if other
 callers handle the error. Users must not see that for an ordinary error from Azure.
 """
 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-T = TypeVar("T")
 
-
-def shield(work: Awaitable[T]) -> asyncio.Future[T]:
+def shield[T](work: Awaitable[T]) -> asyncio.Future[T]:
     """Return a future with the result of ``work``. Cancelling it does not cancel ``work``."""
     inner = asyncio.ensure_future(work)
     if inner.done():

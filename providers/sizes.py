@@ -15,7 +15,6 @@ from dataclasses import dataclass, field
 from datetime import date
 from functools import cache, lru_cache
 from types import MappingProxyType
-from typing import TypeAlias
 
 from providers.base import SizeFacts
 
@@ -98,7 +97,7 @@ def bundled_sizes() -> Mapping[str, SizeFacts]:
     return MappingProxyType({facts.name: facts for facts in _by_lower_name().values()})
 
 
-_Memory: TypeAlias = Mapping[int, float]
+type _Memory = Mapping[int, float]
 
 _TO_64 = (2, 4, 8, 16, 32, 48, 64)
 _TO_96 = (*_TO_64, 96)

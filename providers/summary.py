@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from providers.base import PowerState, ProvisioningState
 from providers.moved import forward
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
     from datetime import datetime
 
-VmState: TypeAlias = tuple[ProvisioningState, PowerState]
+type VmState = tuple[ProvisioningState, PowerState]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gc
 import os
 import signal
-from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
@@ -26,14 +25,10 @@ def shell(tmp_path: Path) -> Shell:
 
 
 def pytest_sessionstart() -> None:
-    """Pause garbage collection while tests are collected, and keep ``asyncio.run`` from handling SIGINT.
-
-    To restore the default handler, Python 3.11 formats the result of each ``asyncio.run`` twice. A run in the background
-    would ignore SIGINT, which some tests send.
-    """
+    """Pause garbage collection while tests are collected, and handle SIGINT, which a run in the background would ignore."""
     if "PYTEST_XDIST_WORKER" in os.environ:
         gc.disable()
-    signal.signal(signal.SIGINT, partial(signal.default_int_handler))
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -72,7 +72,6 @@ OUTSIDE = {
     "msgspec": (
         "providers.azure",
         "providers.simulated.vm_reader",
-        "controller.formats.text",
         "controller.web.gathering",
     ),
     "prometheus_client": (

@@ -9,7 +9,7 @@ import asyncio
 from collections import Counter
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from benchmarks.large_region import filled_emulator, filled_region, spec_text, write_specs
 from controller.core.disruption.disruption_records import DisruptionRecord, format_records
@@ -48,7 +48,6 @@ if TYPE_CHECKING:
     from controller.engine.daemon.state_store import FleetState
     from tests.harness.fakes.fake_arm import SentRequest
 
-T = TypeVar("T")
 
 LATENCY_SECONDS = 0.2
 GRAPH_LAG_SECONDS = 60.0
@@ -90,7 +89,7 @@ class VirtualAzure:
         self._loss_times: dict[int, float] = {}
         self._daemons: list[VirtualDaemon] = []
 
-    def run(self, story: Callable[[VirtualAzure], Awaitable[T]]) -> T:
+    def run[T](self, story: Callable[[VirtualAzure], Awaitable[T]]) -> T:
         """Run a story, and stop its daemons."""
 
         async def whole() -> T:
@@ -244,7 +243,7 @@ class _Files:
         await asyncio.Event().wait()
 
 
-async def _run_now(call: Callable[[], T], /) -> T:
+async def _run_now[T](call: Callable[[], T], /) -> T:
     return call()
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import hook_answers, memory_updates
@@ -62,7 +62,7 @@ Each region has its own number, so that one that does not answer delays no other
 not count.
 """
 
-ProviderWrapper: TypeAlias = "Callable[[Fleet, PassReport, Provider], Provider]"
+type ProviderWrapper = Callable[[Fleet, PassReport, Provider], Provider]
 """Wraps the provider with which a plan is executed, for example to add an audit trail."""
 
 

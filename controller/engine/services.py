@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol
 
 from providers.moved import forward
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, Pool, PoolVersion
     from providers.base import ScaleSetRef
 
-KnownVersions: TypeAlias = "dict[tuple[str, str, str], tuple[tuple[str, ...] | None, datetime]]"
+type KnownVersions = dict[tuple[str, str, str], tuple[tuple[str, ...] | None, datetime]]
 """The versions of each image by subscription, region and image, and when they were read."""
 
 

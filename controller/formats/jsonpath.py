@@ -11,7 +11,7 @@ import json
 import operator
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from controller.formats.text import without_controls
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from providers.base import Json
 
-    _Step: TypeAlias = Callable[[Json], Iterator[Json]]
+    type _Step = Callable[[Json], Iterator[Json]]
 
 MISSING = "<none>"
 """Printed in a column if its path has no match."""
@@ -73,7 +73,7 @@ class _Loop:
     body: tuple[_Piece, ...]
 
 
-_Piece: TypeAlias = "str | Path | _Loop"
+type _Piece = str | Path | _Loop
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,8 +7,6 @@ import re
 from datetime import UTC
 from typing import TYPE_CHECKING
 
-import msgspec.json
-
 from providers.moved import forward
 
 if TYPE_CHECKING:
@@ -23,10 +21,7 @@ __getattr__ = forward(__name__)
 
 def json_text(document: Json) -> str:
     """Return JSON with an indentation of two spaces. Raises ValueError for NaN and infinity."""
-    # Before Python 3.14, ``json`` indents without its C encoder, which takes five times as long.
-    compact = json.dumps(document, ensure_ascii=False, allow_nan=False)
-    indented = msgspec.json.format(compact.encode(errors="surrogatepass"))
-    text = indented.decode(errors="surrogatepass")
+    text = json.dumps(document, ensure_ascii=False, allow_nan=False, indent=2)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
     # JSON permits these control characters in strings, but terminals obey some of them.

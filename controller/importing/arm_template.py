@@ -206,7 +206,7 @@ class _Template:
             return value
         try:
             found = evaluate(value, scope)
-        except (TemplateError, StopIteration):
+        except TemplateError, StopIteration:
             found = UNKNOWN
         return self._result.supplied.complete(found, label, kind)
 
@@ -298,7 +298,7 @@ class _Template:
         self._result.resources.append(resource)
         sets = (at(resource, f"properties.{name}") for name in _SETS_OF_A_VM)
         if unknown := unknown_in(list(sets)):
-            self._result.skipped.append(Skipped(resource["type"], "the set", unknown))
+            self._result.skipped.append(Skipped(head["type"], "the set", unknown))
         for symbol, entry in _declarations(copy.entry):
             for child in self._expanded(symbol, entry, copy.scope):
                 self._add(child, condition, resource)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.phrases import some
 from controller.importing.commented_yaml import quoted
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from controller.importing.inventory import Inventory, Resource
     from controller.importing.valid_spec import Draft
 
-_Owners: TypeAlias = defaultdict[str, set[str]]
+type _Owners = defaultdict[str, set[str]]
 """The ids of the resources that use a rule or policy, in lower case, by its id."""
 
 _RULES, _BACKUP = ("spec", "dataCollectionRules"), ("spec", "backup")

@@ -7,7 +7,7 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping
 from decimal import Decimal
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.formats.redact import redact_text
 from controller.spec.yaml.text import INVISIBLE
@@ -15,9 +15,9 @@ from controller.spec.yaml.text import INVISIBLE
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-Path: TypeAlias = tuple[str | int, ...]
-Comment: TypeAlias = tuple[Path, str]
-Line: TypeAlias = tuple[str, Path]
+type Path = tuple[str | int, ...]
+type Comment = tuple[Path, str]
+type Line = tuple[str, Path]
 """A line of text, and the field that it belongs to."""
 
 _WIDTH = 110

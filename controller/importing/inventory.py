@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 from providers.base import ScaleSetRef
 
-Resource: TypeAlias = Mapping[str, Any]
-Fields: TypeAlias = dict[str, Any]
+type Resource = Mapping[str, Any]
+type Fields = dict[str, Any]
 """A part of a spec, with the names that it has in YAML."""
 
 SETS = "Microsoft.Compute/virtualMachineScaleSets"

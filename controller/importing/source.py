@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from controller.importing.inventory import at, flag, number
 from providers.arm_templates.values import Unknown
@@ -16,7 +16,7 @@ from providers.arm_templates.values import Unknown
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-Place: TypeAlias = tuple[str, ...]
+type Place = tuple[str, ...]
 
 _EMPTY: tuple[object, ...] = (None, "", [], {})
 _DECIMAL = re.compile(r"-?[0-9]{1,9}(?:\.[0-9]+)?(?:e-[0-9]{1,2})?")

@@ -25,7 +25,9 @@ def only_adds(before: SpecSet, after: SpecSet, *, may_grow: bool) -> bool:
 
 
 def _only_adds_to(old: Fleet, new: Fleet) -> bool:
-    if len(old.pools) != len(new.pools) or not all(map(_is_raised, old.pools, new.pools)):
+    if len(old.pools) != len(new.pools) or not all(
+        map(_is_raised, old.pools, new.pools, strict=True)
+    ):
         return False
     keeps_holds = all(new.holds.get(name) == hold for name, hold in old.holds.items())
     keeps_suspensions = all(one in new.suspensions for one in old.suspensions)

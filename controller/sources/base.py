@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from controller.spec.yaml.source import FileRefusedError
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from controller.spec.compile import SpecSet
     from controller.spec.yaml.source import SourceFile
 
-RevisionKind: TypeAlias = Literal["git", "link", "content"]
+RevisionKind = Literal["git", "link", "content"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +85,7 @@ class SourceReadError:
         return self.code is SourceErrorCode.UNSETTLED
 
 
-ReferencedFiles: TypeAlias = "Mapping[tuple[str, str], bytes | str]"
+type ReferencedFiles = Mapping[tuple[str, str], bytes | str]
 """Referenced files, by the path of the spec and the name used in it. A string says why a file was refused."""
 
 
@@ -128,7 +128,7 @@ class OnlyEntry:
     path: Path
 
 
-Watched: TypeAlias = "tuple[Path | OnlyEntry, ...]"
+type Watched = tuple[Path | OnlyEntry, ...]
 
 
 class SpecSource(Protocol):

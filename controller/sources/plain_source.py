@@ -206,7 +206,7 @@ class PlainSource:
         try:
             # Unlike the modification time, this one cannot be set by the program that copies a file.
             changed = max(max(one.lstat().st_ctime, one.stat().st_ctime) for one in paths)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return self._now().timestamp() - changed >= OLD_FILES * self._settle_seconds
 

@@ -10,26 +10,24 @@ import asyncio
 import contextlib
 import threading
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
-
-_T = TypeVar("_T")
 
 
 class ThreadRunner(Protocol):
     """Runs a blocking call without blocking the event loop."""
 
-    def __call__(self, call: Callable[[], _T], /) -> Awaitable[_T]:
+    def __call__[T](self, call: Callable[[], T], /) -> Awaitable[T]:
         """Run the call elsewhere, and return its result or raise its exception."""
         ...
 
 
-async def run_in_thread(call: Callable[[], _T]) -> _T:
+async def run_in_thread[T](call: Callable[[], T]) -> T:
     """Run ``call`` in a new thread, and return its result or raise its exception."""
     loop = asyncio.get_running_loop()
-    future: asyncio.Future[_T] = loop.create_future()
+    future: asyncio.Future[T] = loop.create_future()
 
     def deliver(settle: Callable[[], None]) -> None:
         if not future.done():

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from watchfiles import Change, awatch
 
@@ -31,7 +31,7 @@ RETRY_SECONDS = 5.0
 """Delay before the next attempt after watching has failed."""
 _UNREADABLE_NAME = "Unable to decode path"
 
-_Directories: TypeAlias = "dict[Path | OnlyEntry, tuple[int, int]]"
+type _Directories = dict[Path | OnlyEntry, tuple[int, int]]
 
 
 class Watch:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.spec.defaults_merge import with_defaults
 from controller.spec.diagnostic import Severity
@@ -111,7 +111,7 @@ class Draft:
         return self.model is not None and errors == {Code.FLEET_NAME_TWICE}
 
 
-FileResult: TypeAlias = "tuple[list[Draft], list[Diagnostic]]"
+type FileResult = tuple[list[Draft], list[Diagnostic]]
 
 
 @dataclass(slots=True)

@@ -7,7 +7,7 @@ and a second definition, such as ``CompleteTemplate``, has these rules for where
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from controller.spec.model.fleet import DEFAULTS_KIND, KIND
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from controller.spec.yaml.nodes import Path
 
-_Schema: TypeAlias = dict[str, Any]
+type _Schema = dict[str, Any]
 
 _DEFINITIONS = "#/$defs/"
 _RULES = ("required", "if", "then", "else", "not", "oneOf")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias, cast
+from typing import TYPE_CHECKING, cast
 
 from controller.spec.schema import complete_schema
 from controller.spec.suggest import closest_field
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from providers.base import Json
 
-Schema: TypeAlias = "Mapping[str, Json]"
+type Schema = Mapping[str, Json]
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from datetime import UTC, timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.spec import choices
 from controller.spec.digest import comparable
@@ -20,17 +20,17 @@ if TYPE_CHECKING:
 
     from providers.base import Document, ScaleSetRef
 
-Action: TypeAlias = choices.Action
-DeletionMode: TypeAlias = choices.DeletionMode
-DeletionPolicy: TypeAlias = choices.DeletionPolicy
-EvictionPolicy: TypeAlias = choices.EvictionPolicy
-OnFailure: TypeAlias = choices.OnFailure
-Process: TypeAlias = choices.Process
-ReplacePolicy: TypeAlias = choices.ReplacePolicy
-SizeAllocation: TypeAlias = choices.SizeAllocation
-VictimAge: TypeAlias = choices.VictimAge
-VictimOrder: TypeAlias = choices.VictimOrder
-WhenUnsatisfiable: TypeAlias = choices.WhenUnsatisfiable
+Action = choices.Action
+DeletionMode = choices.DeletionMode
+DeletionPolicy = choices.DeletionPolicy
+EvictionPolicy = choices.EvictionPolicy
+OnFailure = choices.OnFailure
+Process = choices.Process
+ReplacePolicy = choices.ReplacePolicy
+SizeAllocation = choices.SizeAllocation
+VictimAge = choices.VictimAge
+VictimOrder = choices.VictimOrder
+WhenUnsatisfiable = choices.WhenUnsatisfiable
 
 FLEET, SERIAL, SLOT = "{fleet}", "{serial}", "{slot}"
 

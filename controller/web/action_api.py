@@ -83,7 +83,7 @@ async def _outcome(desk: ActionDesk, visit: Visit) -> Outcome:
     text = await read_body(visit.http, "application/json")
     try:
         body = json.loads(text or "{}")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         body = None
     if not isinstance(body, dict):
         raise BadRequestError("the body must be a JSON object")

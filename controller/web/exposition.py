@@ -6,12 +6,12 @@ The text is that of ``prometheus_client``, which takes half a second for the 30,
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-Lines: TypeAlias = dict[str, bytes]
+type Lines = dict[str, bytes]
 """The lines of one fleet, by the name of their metric family."""
 
 _SPECIAL = {"inf": "+Inf", "-inf": "-Inf", "nan": "NaN"}

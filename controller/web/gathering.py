@@ -6,7 +6,7 @@ import asyncio
 from collections import defaultdict
 from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 from aiohttp import web
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from controller.web.replicas import Replicas
     from providers.leases import Holder
 
-T = TypeVar("T")
 
 BATCH_ITEMS = 2500
 """Items that are requested at once: a little more than a page of ``get``. It limits the memory of a long list."""
@@ -35,7 +34,7 @@ def _one(_state: FleetState) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Topic(Generic[T]):
+class Topic[T]:
     """Something that only the holder of a fleet knows. Daemons of two versions exchange it, so ``kind`` stays compatible.
 
     ``reader`` is called once for each request, and returns the function that gets it for one fleet. ``work_of`` estimates
@@ -112,7 +111,7 @@ class Gathering:
         outdated = {one.label: one.why for one in self.outdated.values()}
         return [*missing_sentences(missing.items()), *outdated_sentences(outdated.items())]
 
-    async def each(
+    async def each[T](
         self, topic: Topic[T], keys: Iterable[str]
     ) -> AsyncIterator[tuple[FleetState, T]]:
         """Yield the topic for each fleet, in the order of the keys. For a missing fleet, it has what the spec says."""
@@ -129,7 +128,7 @@ class Gathering:
                     self.outdated[key] = MissingFleet(state.label, key, why)
                 yield state, read(state) if key in own else found[key]
 
-    async def _ask_holders(
+    async def _ask_holders[T](
         self, topic: Topic[T], states: Iterable[FleetState]
     ) -> tuple[set[str], dict[str, T], dict[str, str]]:
         """Return the fleets for which this process answers, what other daemons know, and why fleets are missing or outdated."""
@@ -154,7 +153,7 @@ class Gathering:
             reasons |= why
         return own, found, reasons
 
-    async def _ask(
+    async def _ask[T](
         self, topic: Topic[T], holder: Holder, keys: list[str]
     ) -> tuple[dict[str, T], dict[str, str]]:
         # One answer waits only once for a daemon that hangs.
@@ -166,7 +165,7 @@ class Gathering:
         return {}, dict.fromkeys(keys, self._silent[holder.id])
 
 
-async def _read_topic(
+async def _read_topic[T](
     topic: Topic[T], holder: Holder, keys: list[str]
 ) -> tuple[dict[str, T], dict[str, str]]:
     answer = await ask(holder, Question("POST", _PATH + topic.name, msgspec.msgpack.encode(keys)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter as Counted
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily
 from prometheus_client.registry import Collector
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Observed
     from controller.engine.daemon.state_store import FleetState, StateSnapshot
 
-    _Fleets: TypeAlias = Sequence[tuple[str, FleetState]]
+    type _Fleets = Sequence[tuple[str, FleetState]]
 
 
 @dataclass(frozen=True, slots=True)

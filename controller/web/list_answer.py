@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.formats.redact import redact
 from controller.web.list_query import token_of
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from controller.web.list_query import ListQuery, Position
     from providers.base import Document
 
-Items: TypeAlias = list[tuple[str, bytes]]
+Items = list[tuple[str, bytes]]
 """The items of a fleet as JSON, each with the name of its VM or an empty text, sorted by name."""
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False)

@@ -89,7 +89,7 @@ def _position(token: str) -> Position:
         return ()
     try:
         found = json.loads(base64.urlsafe_b64decode(f"{token}=="))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         found = None
     match found:
         case [str(name), str(key), str(instance)]:

@@ -14,11 +14,10 @@ from controller.web.encoding import compress
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
-    from typing import TypeAlias
 
     from aiohttp.typedefs import Middleware
 
-    _Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
+    type _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 SECURITY_HEADERS = {
     "Cache-Control": "no-store",

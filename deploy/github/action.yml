@@ -34,8 +34,18 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Set up Python
+      id: python
+      # Where no build can be downloaded, the runner's python3 is used. The job's own Python stays as it is.
+      continue-on-error: true
+      uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0  # v7.1.0
+      with:
+        python-version: "3.15"
+        update-environment: false
     - name: Install
       shell: bash
+      env:
+        PYTHON: ${{ steps.python.outputs.python-path }}
       run: '"$GITHUB_ACTION_PATH/install.sh"'
     - name: Validate
       id: validate

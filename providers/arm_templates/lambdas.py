@@ -9,9 +9,8 @@ from providers.arm_templates.values import array, boolean, members, text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import TypeAlias
 
-    Lambda: TypeAlias = Callable[..., object]
+    type Lambda = Callable[..., object]
     """It ignores the arguments for which it has no name, such as the index."""
 
 

@@ -121,7 +121,7 @@ class Types:
             variant = variants.get(str(given.get(key)).lower())
             if variant is not None:
                 inner = self.resolved(variant)
-                properties = {key: {}} | lowered(inner.get("properties"))
+                properties: dict[str, Any] = {key: {}} | lowered(inner.get("properties"))
                 yield from self._in_object(inner | {"properties": properties}, value)
             elif given.get(key) is not UNKNOWN:
                 yield f"The property '{key}' must be one of '{','.join(variants)}'"

@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TypeAlias
 
 from providers.arm_templates.errors import TemplateError
 
@@ -46,7 +45,7 @@ class Member:
     key: Node
 
 
-Node: TypeAlias = Literal | Call | Member
+Node = Literal | Call | Member
 
 
 def parse_expression(text: object) -> Node | None:

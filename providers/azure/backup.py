@@ -85,7 +85,7 @@ class Backups:
         try:
             answer = await connection.get(self._operations[key], region=ref.location)
             status = str(decode(answer.body, dict[str, Any]).get("status")).lower()
-        except (CallError, Throttled):
+        except CallError, Throttled:
             return None
         except ProviderError:
             self._operations.pop(key, None)

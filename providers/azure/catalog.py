@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from datetime import date
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -34,7 +34,7 @@ MAX_SECONDS = 20.0
 
 _FEWEST_FAULT_DOMAINS = 1
 _FIRST_YEAR = 2000
-_Key: TypeAlias = tuple[str, str]
+type _Key = tuple[str, str]
 
 
 class _Capability(msgspec.Struct, frozen=True):
@@ -281,7 +281,7 @@ def _day(text: str) -> date | None:
     try:
         month, day, year = map(int, text.partition(" ")[0].split("/"))
         return date(year, month, day) if year >= _FIRST_YEAR else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -24,8 +24,6 @@ NETWORK_QUERY = {"api-version": "2024-03-01"}
 MAX_SECONDS = 45.0
 """The work on the fleet waits for these calls."""
 _REMEMBERED = 5000
-
-T = TypeVar("T")
 
 
 class _Page(msgspec.Struct, frozen=True, rename="camel"):
@@ -63,7 +61,7 @@ async def bounded(*, mutation: bool = False) -> AsyncIterator[None]:
         raise Transient(error.code, error.message) from error
 
 
-def remember(known: dict[str, T], key: str, value: T) -> None:
+def remember[T](known: dict[str, T], key: str, value: T) -> None:
     """Add an entry, and forget the oldest if there are too many."""
     known[key] = value
     if len(known) > _REMEMBERED:

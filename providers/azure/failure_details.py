@@ -77,7 +77,7 @@ class FailureDetails:
             except FleetError:
                 # Azure deletes finished operations after some time.
                 return _NO_REASON
-            except (CallError, Forbidden):
+            except CallError, Forbidden:
                 # The other VMs do not need this reason, and the next observation asks again.
                 self._operations[key] = operation
                 return _NO_REASON

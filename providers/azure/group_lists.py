@@ -127,7 +127,7 @@ class GroupLists:
             await asyncio.wait(running)
 
     async def rows(
-        self, ref: ScaleSetRef, wanted: OrphanQuery, clock: Clock, pages: AsyncGenerator[Page, None]
+        self, ref: ScaleSetRef, wanted: OrphanQuery, clock: Clock, pages: AsyncGenerator[Page]
     ) -> Sequence[Row]:
         """At least the rows that the query asks for. ``pages`` are read if there is no recent list.
 
@@ -168,7 +168,7 @@ class GroupLists:
         group: str,
         listing: _Listing,
         first: Page,
-        rest: AsyncGenerator[Page, None],
+        rest: AsyncGenerator[Page],
         clock: Clock,
     ) -> _Listing:
         try:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
 from azure.core.exceptions import ResourceExistsError, ResourceNotFoundError
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
     from providers.leases import LeaseAddress
 
-T = TypeVar("T")
 
 _LEASED = "leased"
 _SPARE_ENTRIES = 100
@@ -146,7 +145,7 @@ class AzureLeases:
         if credential is not None:
             await credential.close()
 
-    async def _bounded(self, call: Callable[[], Awaitable[T]]) -> T:
+    async def _bounded[T](self, call: Callable[[], Awaitable[T]]) -> T:
         with lease_errors(self._seconds):
             async with asyncio.timeout(self._seconds):
                 return await call()
@@ -214,5 +213,5 @@ def _holder(metadata: dict[str, str]) -> Holder | None:
             address=unquote(metadata.get("address", "")),
             secret=unquote(metadata.get("secret", "")),
         )
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None

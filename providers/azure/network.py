@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -36,8 +36,6 @@ IMPLIED = "x-evenkeel-implied"
 """The emulator sends this header with a 404 if the resource would be created as soon as a request refers to it."""
 
 _SUBNET = "/subnets/"
-
-T = TypeVar("T")
 
 
 class _SubnetProperties(msgspec.Struct, frozen=True, rename="camel"):
@@ -244,7 +242,7 @@ class _NetworkReader:
             return []
         return found.value if isinstance(found, _UsagePage) else []
 
-    async def _at(self, resource: str, shape: type[T]) -> T | _Implied | None:
+    async def _at[T](self, resource: str, shape: type[T]) -> T | _Implied | None:
         """Read a resource; None if its resource group lacks it. Raises ``ProviderError``."""
         answer = await self._connection.get_any(
             resource, {"api-version": NETWORK_API}, region=self._region

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime  # noqa: TC003 -- msgspec looks for it when it decodes
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -50,8 +50,6 @@ _FILTER = " or ".join(
 )
 _MAX_PAGES = 2000
 _FREE_DISK = "unattached"
-
-T = TypeVar("T")
 
 
 class _Page(msgspec.Struct, frozen=True, rename="camel"):
@@ -141,7 +139,7 @@ class OrphanedResources:
             return
         await change_tags(self.connection, self.ref.location, resource_id, operation.tags)
 
-    def _pages(self) -> AsyncGenerator[Page[Row], None]:
+    def _pages(self) -> AsyncGenerator[Page[Row]]:
         query = {"api-version": RESOURCES_API, "$filter": _FILTER}
         return read_pages(
             self.connection,

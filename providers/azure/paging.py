@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from providers.azure.views import decode
 from providers.errors import NotFound, Transient
@@ -17,15 +17,12 @@ MAX_PAGES = 200
 
 _NO_RESOURCE_GROUP = "ResourceGroupNotFound"
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
-
-class Page(Protocol[T_co]):
+class Page[T](Protocol):
     """One page of a list."""
 
     @property
-    def value(self) -> Sequence[T_co]:
+    def value(self) -> Sequence[T]:
         """The rows. An answer without them is not a list, whatever its status."""
         ...
 
@@ -35,7 +32,7 @@ class Page(Protocol[T_co]):
         ...
 
 
-async def read_list(
+async def read_list[T](
     connection: Connection,
     path: str,
     query: Mapping[str, str],
@@ -53,7 +50,7 @@ async def read_list(
     return [row async for page in pages for row in page.value]
 
 
-async def read_pages(
+async def read_pages[T](
     connection: Connection,
     request: tuple[str, Mapping[str, str]],
     page_type: type[Page[T]],
@@ -61,7 +58,7 @@ async def read_pages(
     region: str,
     name: str,
     max_pages: int = MAX_PAGES,
-) -> AsyncGenerator[Page[T], None]:
+) -> AsyncGenerator[Page[T]]:
     """Yield the pages of the list with this path and query, with the errors of ``read_list``."""
     pages = 0
     try:

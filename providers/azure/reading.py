@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec.structs import replace
@@ -53,8 +53,6 @@ MAX_UNMATCHED = 50
 _REPEATED = (Transient, Throttled)
 _LOCK = "/providers/microsoft.authorization/locks/"
 _VIEW = {"api-version": COMPUTE_API, "$expand": "instanceView"}
-
-T = TypeVar("T")
 
 
 class _Profile(msgspec.Struct, frozen=True, rename="camel"):
@@ -105,7 +103,7 @@ class Reader:
             return None
         return scale_set_of(decode(answer.body, ScaleSetBody), answer.headers.get("etag", ""))
 
-    async def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet], None]:
+    async def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet]]:
         """Yield the pages of the scale sets in the resource group, by name in lower case. They may be outdated."""
         path = f"{self.ref.resource_group_id}/providers/Microsoft.Compute/virtualMachineScaleSets"
         request, name = (path, {"api-version": COMPUTE_API}), "the list of scale sets"
@@ -225,7 +223,7 @@ class Reader:
         return await self.connection.get(path, query, region=self.ref.location)
 
 
-async def gather_limited(
+async def gather_limited[T](
     read: Callable[[str], Awaitable[T]], names: Sequence[str], clock: Clock | None = None
 ) -> list[T]:
     """Call ``read`` for each name, up to ``MAX_PARALLEL`` at the same time. Results are in the order of the names.
@@ -256,7 +254,7 @@ async def gather_limited(
     return found
 
 
-async def _attempt(
+async def _attempt[T](
     read: Callable[[str], Awaitable[T]], names: Sequence[str]
 ) -> list[T | BaseException]:
     """Call ``read`` once for each name. Return the results and errors.
@@ -282,7 +280,7 @@ async def _attempt(
     return list(await asyncio.gather(*(one(name) for name in names), return_exceptions=True))
 
 
-async def _wait_for_limits(failed: Iterable[T | BaseException], clock: Clock | None) -> bool:
+async def _wait_for_limits[T](failed: Iterable[T | BaseException], clock: Clock | None) -> bool:
     """Wait until Azure allows the throttled calls again. Return False if that would take too long."""
     until = [error.until for error in failed if isinstance(error, Throttled)]
     if not until:

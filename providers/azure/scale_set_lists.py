@@ -38,7 +38,7 @@ class SetReader(Protocol):
         """Read it by name."""
         ...
 
-    def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet], None]:
+    def scale_sets_of_group(self) -> AsyncGenerator[Mapping[str, ScaleSet]]:
         """Yield the pages of the list, by name in lower case."""
         ...
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from providers.shielding import shield
 
@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
     from providers.azure.http.rate_limits import Clock
 
-T = TypeVar("T")
 
 CALLS_PER_MINUTE = 30
 """Answers are shared if there are more calls. Azure allows 120 requests for quotas in a minute."""
@@ -27,7 +26,7 @@ SHARED_SECONDS = 5.0
 
 
 @dataclass(slots=True)
-class SharedReads(Generic[T]):
+class SharedReads[T]:
     """The latest read of each kind, and when it was asked for."""
 
     _calls: dict[str, deque[float]] = field(default_factory=dict)

@@ -69,7 +69,7 @@ class StoredSizes:
         try:
             content = await self.store.read_document(_name(subscription, location))
             file = msgspec.json.decode(content or b"", type=_File)
-        except (ProviderError, msgspec.MsgspecError, ValueError, RecursionError):
+        except ProviderError, msgspec.MsgspecError, ValueError, RecursionError:
             return None
         age = now.timestamp() - file.read_at
         if file.cloud != self.cloud or not file.sizes or age < 0:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import datetime  # noqa: TC003 -- msgspec looks for it when it decodes
 from functools import lru_cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
     from providers.base import ProvisioningState
 
-T = TypeVar("T")
 
 _POWERS = {state.value: state for state in PowerState}
 _HEALTH = {health.value.lower(): health for health in Health} | {"unknown": Health.UNHEALTHY}
@@ -176,7 +175,7 @@ class ScaleSetBody(msgspec.Struct, frozen=True, gc=False):
     location: str = ""
 
 
-def decode(body: bytes, shape: type[T]) -> T:
+def decode[T](body: bytes, shape: type[T]) -> T:
     """Decode a body. Raises ``Transient`` if it is incomplete or has another shape."""
     try:
         with without_gc():

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from providers.emulator.certificate import make_certificates
 from providers.emulator.deployments.runs import deployments_of
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Reply, Request
 
-Client = TypeVar("Client")
 _CLIENT_ID = "22222222-2222-2222-2222-222222222222"
 
 _STEP_SECONDS = 5.0
@@ -87,7 +86,7 @@ class AzureCompute:
             "use_env_settings": False,
         }
 
-    def client(self, kind: Callable[..., Client], **options: object) -> Client:
+    def client[Client](self, kind: Callable[..., Client], **options: object) -> Client:
         """Create a management client, such as ``ComputeManagementClient``; also one from an ``aio`` module."""
         credential = self.async_credential if hasattr(kind, "__aenter__") else self.credential
         return kind(

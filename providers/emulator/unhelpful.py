@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from providers.documents import mapping_in, mappings_in
 from providers.emulator.compute.reservations import USERS
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.routes import Handler, Route
     from providers.emulator.scale_sets.set_bodies import SetModel
 
-_Answer: TypeAlias = "Callable[[Emulator, Request, Handler], Reply]"
+type _Answer = Callable[[Emulator, Request, Handler], Reply]
 
 BACKEND_HEALTH_SECONDS = 90.0
 """Recorded: 12 seconds for an empty gateway. For load balancers, Microsoft speaks of minutes."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers.early_warnings import ImageFacts
 from providers.errors import ProviderError
@@ -40,8 +40,6 @@ if TYPE_CHECKING:
     from providers.simulated.region import SimulatedRegion
     from providers.simulated.world.world import World
     from providers.slots import DiskGrowth, ResourceRequest, SlotResource
-
-T = TypeVar("T")
 
 
 class SimulatedProvider(SimulatedCompanions):
@@ -206,7 +204,7 @@ class SimulatedProvider(SimulatedCompanions):
         call = Call.TRAFFIC if change.pools else Call.OPERATE
         self._call(call, (change.vm.name,), lambda: old_sets.change(self.region.world, change))
 
-    def _call(self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
+    def _call[T](self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
         before = self.region.world.changes
         try:
             return self.region.attempt(call, names, action)

@@ -7,7 +7,7 @@ passed. Before a call returns, its changes are saved; calls at the same time sha
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers.middleware import Middleware
 from providers.shielding import shield
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from providers.middleware import Call, Change
     from providers.simulated.region import SimulatedRegion
     from providers.summary import VmSummary
-
-T = TypeVar("T")
 
 
 class ScaledClock:
@@ -87,17 +85,17 @@ class RealTimeProvider(Middleware):
         """Advance the clock, then count the VMs of all scale sets."""
         return await self._call(lambda: SimulatedProvider(self._region).summarize(subscriptions))
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Advance the clock, then read."""
         del call
         return await self._call(call_next)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Advance the clock, then change."""
         del change
         return await self._call(call_next)
 
-    async def _call(self, call: Callable[[], Awaitable[T]]) -> T:
+    async def _call[T](self, call: Callable[[], Awaitable[T]]) -> T:
         self._clock.sync()
         try:
             return await call()

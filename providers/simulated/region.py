@@ -6,7 +6,7 @@ Each call first applies everything that was due by now. Changes return when they
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers import regions
 from providers.base import Catalog, ScaleSetRef, ScaleSetSnapshot
@@ -56,8 +56,6 @@ if TYPE_CHECKING:
     from providers.simulated.world.records import InstanceRecord, OrphanRecord
     from providers.simulated.world.scenario import Addition, Call, Cure
 
-T = TypeVar("T")
-
 
 class SimulatedRegion:
     """One subscription with scale sets. All locations of ``providers.regions`` exist."""
@@ -86,7 +84,7 @@ class SimulatedRegion:
         """Replace the scenario. Does nothing if it is the same."""
         self.world.use(scenario)
 
-    def attempt(self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
+    def attempt[T](self, call: Call, names: Sequence[str], action: Callable[[], T]) -> T:
         """Carry out ``action``, unless the scenario makes this call fail."""
         self.world.run_due_events()
         fault = self.world.faults.call(call, names, self.clock.elapsed)

@@ -165,7 +165,7 @@ def _parse_line(line: str) -> object:
     """As ``json.loads``, with one object for equal short texts of all lines. That halves the memory of a region."""
     try:
         return from_json(line)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         # It refuses some texts that Python writes, such as half of a surrogate pair.
         return json.loads(line)
 
@@ -244,7 +244,7 @@ def _name(descriptor: int) -> None:
 def _named(descriptor: int) -> str:
     try:
         found = os.pread(descriptor, 20, 0).decode().strip()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return ""
     return f" (process {found})" if found.isdigit() else ""
 

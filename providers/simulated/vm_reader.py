@@ -58,7 +58,7 @@ class VmReader:
         try:
             # msgspec does not check the encoding of what it skips.
             record = self._shared(line) if line.isascii() else None
-        except (ValueError, msgspec.MsgspecError):
+        except ValueError, msgspec.MsgspecError:
             record = None
         return record or self._plain(line.decode())
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 ACTION = ROOT / "deploy" / "github"
 COMMIT = "0a1b2c3d" * 5
 TOKEN = "a-token-of-the-job"  # noqa: S105 -- not a real token
-_EXPRESSION = re.compile(r"\$\{\{ ([\w.]+) \}\}")
+_EXPRESSION = re.compile(r"\$\{\{ ([\w.-]+) \}\}")
 _NAMES = re.compile(r"\b(?:inputs|steps|github)(?:\.\w+)+")
 _PAGE_SIZE = 100
 
@@ -101,6 +101,8 @@ class Runner:
     variables: dict[str, str] = field(default_factory=dict)
     program: Path = field(default_factory=program_directory)
     """The directory of the command ``evenkeel``."""
+    outputs_of_actions: dict[str, str] = field(default_factory=dict)
+    """The outputs of steps that use another action. These are not run."""
 
     def step(self, *command: str, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run the command of a step."""
@@ -141,6 +143,7 @@ class Runner:
                 continue
             if "run" not in step:
                 results[step["name"]] = subprocess.CompletedProcess([step["uses"]], 0)
+                context["steps"][step.get("id", "")] = {"outputs": self.outputs_of_actions}
                 continue
             results[step["name"]] = one = self._run(step, context)
             failed = failed or one.returncode != 0

@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -15,7 +15,7 @@ from tests.deploy.yaml_files import documents_in
 if TYPE_CHECKING:
     from pathlib import Path
 
-Manifest: TypeAlias = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 @cache

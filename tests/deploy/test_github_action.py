@@ -80,14 +80,14 @@ def test_pull_request_is_not_run_as_code(runner: Runner) -> None:
     for name in ("venv", "pip", "json", "urllib", "controller"):
         runner.shell.write(f"{name}.py", "raise SystemExit('a module of the pull request was run')")
     ran = replace(runner, program=INSTALLED).run_action(**SIMULATED)
-    assert [one.returncode for one in ran.values()] == [0, 0, 0, 0], ran
+    assert [one.returncode for one in ran.values()] == [0] * 5, ran
 
 
 def test_valid_specs_pass(runner: Runner) -> None:
     """Valid specs cause no output, and an empty SARIF file that clears earlier results."""
     runner.shell.spec()
     ran = runner.run_action()
-    assert list(ran) == ["Install", "Validate"]
+    assert list(ran) == ["Set up Python", "Install", "Validate"]
     assert (ran["Validate"].returncode, ran["Validate"].stdout, runner.summary) == (0, "", "")
     assert json.loads(Path(runner.outputs["sarif"]).read_text())["runs"][0]["results"] == []
 
@@ -96,7 +96,7 @@ def test_errors_are_annotated(runner: Runner) -> None:
     """An error becomes an annotation, a SARIF result and text in the summary. No plan is made."""
     path = runner.shell.broken_spec()
     ran = runner.run_action(**SIMULATED, sarif="true")
-    assert list(ran) == ["Install", "Validate", "Upload errors", "Comment"]
+    assert list(ran) == ["Set up Python", "Install", "Validate", "Upload errors", "Comment"]
     assert ran["Validate"].returncode == 1
     assert ran["Comment"].stdout == "no plan and no earlier comment\n"
     assert ran["Validate"].stdout.startswith(f"::error file={path},line=")
@@ -118,7 +118,7 @@ def test_plan_is_posted_as_comment(runner: Runner) -> None:
     """The plan is posted as a comment and in the summary. Planned changes do not fail the job."""
     runner.shell.spec()
     ran = runner.run_action(**SIMULATED)
-    assert [one.returncode for one in ran.values()] == [0, 0, 0, 0], ran
+    assert [one.returncode for one in ran.values()] == [0] * 5, ran
     assert runner.outputs["changes"] == "true"
     assert "### Plan: 6 to add" in runner.summary
     assert ran["Comment"].stdout == "created comment\n"
@@ -222,7 +222,7 @@ def test_comment_can_be_disabled(runner: Runner) -> None:
     """With ``comment: false`` the plan is only in the summary."""
     runner.shell.spec()
     ran = runner.run_action(**SIMULATED, comment="false")
-    assert list(ran) == ["Install", "Validate", "Plan"]
+    assert list(ran) == ["Set up Python", "Install", "Validate", "Plan"]
     assert (runner.api.calls, "### Plan" in runner.summary) == ([], True)
 
 
@@ -266,6 +266,20 @@ def test_largest_plan_fits_a_comment(runner: Runner) -> None:
     assert 40_000 < len(text) < 65_536
     assert text.count("<b>fleet-") == 40
     assert "Plan: 4000 to add" in text
+
+
+def test_runner_with_an_older_python(runner: Runner) -> None:
+    """The action installs with the Python that it has set up, and without one says which version the runner lacks."""
+    runner.shell.spec()
+    own = runner.home / "bin" / "python3"
+    set_up = own.rename(runner.home / "python3.15")
+    own.write_text("#!/bin/sh\nexit 1\n")
+    own.chmod(0o755)
+    refused = runner.run_action()["Install"]
+    assert refused.returncode == 1
+    assert "needs Python 3.15" in refused.stdout
+    ran = replace(runner, outputs_of_actions={"python-path": str(set_up)}).run_action()
+    assert ran["Install"].returncode == 0
 
 
 def test_action_uses_existing_scripts() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from textwrap import wrap
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 import click
 
@@ -14,7 +14,7 @@ from controller.cli.output.exit_codes import Exit
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-_Row: TypeAlias = tuple[str, str, str]
+type _Row = tuple[str, str, str]
 """An option, its environment variable and its help text."""
 
 _INTRODUCTION = """\

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers.middleware import Middleware
 
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
         ScaleSetSnapshot,
     )
     from providers.middleware import Call, Change
-
-T = TypeVar("T")
 
 
 @dataclass(eq=False)
@@ -55,13 +53,13 @@ class TurnTakingProvider(Middleware):
 
     turns: Random
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Wait, then observe."""
         del call
         await self._wait()
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Wait, then send the change."""
         del change
         await self._wait()

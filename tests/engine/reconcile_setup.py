@@ -6,7 +6,7 @@ import asyncio
 from copy import deepcopy
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.model.observed import Memory
 from controller.core.plan import plan
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import Document, Provider
 
-T = TypeVar("T")
 
 A_WHILE = 90.0
 """Long enough for all successful creations and deletions."""
@@ -44,7 +43,7 @@ DOCUMENT: Document = {
 }
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Await a coroutine in a synchronous test."""
     return asyncio.run(coroutine)
 

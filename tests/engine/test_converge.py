@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -42,8 +42,6 @@ if TYPE_CHECKING:
     from providers.base import OrphanQuery, Provider, ScaleSetSnapshot
 
 pytestmark = pytest.mark.slow
-
-T = TypeVar("T")
 
 
 def converge_all(
@@ -208,13 +206,13 @@ class SilentProvider(Middleware):
         super().__init__(inner)
         self._silent = silent
 
-    async def on_read(self, call: ProviderCall, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: ProviderCall, call_next: Callable[[], Awaitable[T]]) -> T:
         return await self._answer(call, call_next)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         return await self._answer(change.call, call_next)
 
-    async def _answer(self, call: ProviderCall, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def _answer[T](self, call: ProviderCall, call_next: Callable[[], Awaitable[T]]) -> T:
         if call in self._silent:
             await asyncio.Event().wait()
         return await call_next()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from controller.engine.system.clock import Clock
 
-T = TypeVar("T")
 
 NO_ANSWER = OutcomeUnknown("NoAnswer", "no answer came")
 
@@ -46,7 +45,7 @@ class Failing(Middleware):
     seconds: float = 0
     sent: int = 0
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if change.call is not self.call:
             return await call_next()
         self.sent += 1

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from providers.base import Priority, ProvisioningState
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from providers.simulated.world.records import InstanceRecord
 
 _EVICTED = frozenset({Phase.START_FAILED, Phase.DEALLOCATING, Phase.DEALLOCATED})
-T = TypeVar("T")
 
 
 class Crash(BaseException):
@@ -50,13 +49,13 @@ class CrashingProvider(Middleware):
     mutations: int = 0
     dead: bool = False
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Read, unless the process was killed."""
         del call
         self._check_alive()
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Count a change and pass it on."""
         del change
         self._check_alive()

@@ -17,7 +17,7 @@ from tests.harness.source_files import OWN_PACKAGES, spelled
 DOCUMENTED = frozenset({"os._exit", "sys.argv", "sys.stdin", "sys.stdout", "sys.stderr"})
 _OF_NAMED_TUPLES = frozenset({"_asdict", "_fields", "_make", "_replace"})
 _PRIVATE = re.compile(r"(?:^|\.)_(?!_\w+__\b)\w")
-_DEFINITION = re.compile(r"^ *(?:async def |def |class )?(_\w+)(?:\(|:| =|,)", re.MULTILINE)
+_DEFINITION = re.compile(r"^ *(?:async def |def |class |type )?(_\w+)(?:[(\[:,]| =)", re.MULTILINE)
 _ASSIGNMENT = re.compile(r"self\.(_\w+)(?=(?:, [\w.]+)* = |: )")
 _TABLE_OF_NAMES = re.compile(r"sys\.modules|.*\.__dict__")
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from providers.emulator.http.emulator import Settings
 from providers.emulator.services import make_emulator
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 GROUP = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg"
 COMPUTE = f"{GROUP}/providers/Microsoft.Compute"
@@ -145,7 +144,7 @@ def _model() -> dict[str, Any]:
 class _Watched(Middleware):
     fleet: MigratingFleet
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         fleet, before = self.fleet, self.fleet.total_serving
         result = await call_next()
         if change.call is Call.MIGRATE:

@@ -11,7 +11,7 @@ import json
 import math
 from collections import Counter
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.disruption import disruption_records
 from controller.core.model import tag_values, tags
@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from providers.middleware import Change
     from providers.simulated.world.records import InstanceRecord
 
-T = TypeVar("T")
 
 PASS_SECONDS = 20 if THOROUGH else 60
 """Time between passes while something changes."""
@@ -137,7 +136,7 @@ class Pass:
 class _Checked(Middleware):
     running: RunningFleet
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         running, kinds = self.running, dict(kinds_of(change))
         is_disruptive = not DISRUPTIVE.isdisjoint(kinds.values())
         before = running.serving_by_pool() if is_disruptive else Counter()

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.model import tags
 from providers.documents import mapping_in
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from providers.middleware import Change
     from providers.simulated.world.records import InstanceRecord
 
-T = TypeVar("T")
-
 
 def with_disks(image: str = OLD, *, luns: tuple[int, ...] = (0,), **disk: Any) -> dict[str, Any]:
     """A template with data disks. Keywords are their fields."""
@@ -43,7 +41,7 @@ def disks_of(record: InstanceRecord) -> list[str]:
 class _SlotsChecked(Middleware):
     running: SlotFleet
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         del change
         result = await call_next()
         self.running.check()

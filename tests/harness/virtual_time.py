@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import selectors
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.engine.system.clock import WallClock
 
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from providers.simulated.world.clock import VirtualClock
-
-T = TypeVar("T")
 
 
 class LoopClock:
@@ -76,7 +74,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return self.create_task(at_once())
 
 
-def run_in_time_of(clock: VirtualClock, work: Coroutine[Any, Any, T]) -> T:
+def run_in_time_of[T](clock: VirtualClock, work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in an event loop that uses this clock."""
     with asyncio.Runner(loop_factory=lambda: VirtualLoop(clock)) as runner:
         return runner.run(work)

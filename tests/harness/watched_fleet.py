@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from controller.engine.daemon.simulation import FleetHistory
 from providers.base import Failure, ScaleSetSnapshot
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from providers.errors import ProviderError
     from providers.middleware import Call, Change
 
-T = TypeVar("T")
 
 DENIED = Rejected("RequestDisallowedByPolicy", "The resource was disallowed by policy.")
 SERVER_ERROR = Transient("InternalServerError", "An unexpected error has occurred.")
@@ -42,7 +41,7 @@ class _Failing(Middleware):
     loses_next_answer: bool = False
     _failures: dict[str, Failure] = field(default_factory=dict)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if self.loses_next_answer and "drain" in dict(kinds_of(change)).values():
             self.loses_next_answer = False
             await call_next()
@@ -57,7 +56,7 @@ class _Failing(Middleware):
             return cast("T", None)
         return await call_next()
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         if self.error and self.kind == call:
             raise self.error
         found = await call_next()

@@ -6,7 +6,7 @@ import asyncio
 from copy import deepcopy
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from providers.base import Instance, InstanceRequest, Priority, ScaleSetRef, ScaleSetRequest
 from providers.simulated.region import SimulatedRegion
@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
     from providers.base import Document
 
-T = TypeVar("T")
 
 START = datetime(2026, 11, 21, 12, 0, tzinfo=UTC)
 SUBSCRIPTION = "00000000-0000-0000-0000-000000000000"
@@ -106,7 +105,7 @@ def a_vm_document(image: Document | None = None, pool: str = POOL) -> Document:
     return dict(document)
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in a synchronous test."""
     return asyncio.run(coroutine)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 CHANGE = TrafficChange(POOL, {"web-000002": ()}, {"web-000001": ()})
 
@@ -29,11 +28,11 @@ class Listener(Middleware):
 
     calls: list[object] = field(default_factory=list)
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         self.calls.append(call)
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         self.calls.append((change.call, change.names))
         return await call_next()
 

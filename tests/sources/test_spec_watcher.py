@@ -10,7 +10,6 @@ from collections.abc import Callable, Coroutine
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -36,10 +35,8 @@ from tests.sources.spec_recorder import (
 )
 from tests.spec.spec_texts import WEB
 
-T = TypeVar("T")
 
-
-def run_test(scenario: Coroutine[object, object, T]) -> T:
+def run_test[T](scenario: Coroutine[object, object, T]) -> T:
     """Run a test that takes less than a minute."""
     return asyncio.run(asyncio.wait_for(scenario, 60))
 
@@ -277,7 +274,7 @@ def test_stop_waits_for_running_save(tmp_path: Path) -> None:
                 await asyncio.sleep(0)
             events.append("ends")
 
-        async def run_in_thread(call: Callable[[], T]) -> T:
+        async def run_in_thread[T](call: Callable[[], T]) -> T:
             before, result = len(events), call()
             if len(events) > before:
                 stop.set()

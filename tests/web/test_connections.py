@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 import pytest
 from aiohttp import web
@@ -14,7 +14,7 @@ from controller.web.server import ServerSettings, StatusServer
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    Connect: TypeAlias = Callable[[bytes], Awaitable[asyncio.StreamReader]]
+    type Connect = Callable[[bytes], Awaitable[asyncio.StreamReader]]
 
 _OK = b"HTTP/1.1 200 OK\r\n"
 

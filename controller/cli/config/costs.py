@@ -12,7 +12,6 @@ from pydantic import AfterValidator, Field
 from controller.cli.config.fields import (
     ConfigModel,
     FieldError,
-    ModelT,
     Text,
     between,
     check_selector,
@@ -98,7 +97,7 @@ def read_costs(
     return replace(policy, budgets=tuple(entry.to_budget() for entry in budgets)), problems
 
 
-def _entries(
+def _entries[ModelT: ConfigModel](
     model: type[ModelT], key: str, section: SequenceNode
 ) -> tuple[list[ModelT], list[Problem]]:
     example = _EXAMPLES[key]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Annotated, Generic, TypeVar
+from typing import TYPE_CHECKING, Annotated
 from urllib.parse import urlsplit
 
 from pydantic import (
@@ -61,9 +61,6 @@ class ConfigModel(BaseModel):
         return tuple(map(to_camel, cls.model_fields))
 
 
-ModelT = TypeVar("ModelT", bound=ConfigModel)
-
-
 class FieldError(ValueError):
     """The value of a field is invalid. Its text is the message for the user."""
 
@@ -83,7 +80,7 @@ class ConflictError(FieldError):
 
 
 @dataclass(frozen=True, slots=True)
-class Validated(Generic[ModelT]):
+class Validated[ModelT: ConfigModel]:
     """A model, or else the errors of its mapping and the required keys that are ``missing``."""
 
     model: ModelT | None = None
@@ -91,7 +88,7 @@ class Validated(Generic[ModelT]):
     missing: list[str] = field(default_factory=list)
 
 
-def validate(
+def validate[ModelT: ConfigModel](
     model: type[ModelT], table: MappingNode, owner: str = "", allowed: str = ""
 ) -> Validated[ModelT]:
     """Validate a mapping, and give each error its position.

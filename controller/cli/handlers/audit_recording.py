@@ -130,7 +130,7 @@ def _commit(path: str) -> str:
         ignored = "traditional" if file.is_file() else "no"
         head = git(directory, "rev-parse", "--verify", "--quiet", "HEAD")
         changes = git(directory, "status", "--porcelain", f"--ignored={ignored}", "--", str(file))
-    except (GitError, OSError):
+    except GitError, OSError:
         return ""
     if head.code or changes.code:
         return ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.cli.handlers.open_provider import FAILURE_CODES, open_provider
 from controller.cli.output.exit_codes import CommandError, Exit
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
     from controller.cli.options.definitions import ProviderOptions
-
-T = TypeVar("T")
 
 
 def need_azure(source: ProviderOptions, command: str) -> None:
@@ -45,7 +43,7 @@ async def only_subscription(reader: Reader) -> str:
     return found[0]
 
 
-def read_azure(source: ProviderOptions, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:
+def read_azure[T](source: ProviderOptions, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:
     """Run ``work`` with a connection that refuses changes. Raises ``CommandError`` if a read fails."""
     with open_provider(source, read_only=True) as composition:
         provider = composition.provider

@@ -224,5 +224,5 @@ def objects(value: Any) -> list[Item]:
 def _error_in(body: bytes) -> str:
     try:
         return str(json.loads(body)["error"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return "not found"

@@ -6,7 +6,7 @@ import os
 from dataclasses import dataclass, replace
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -33,8 +33,6 @@ DEFAULT_STATE_DIRECTORY = ".evenkeel"
 SHORTEST, LONGEST = 15, 60
 _DEFAULT_SECONDS = 45
 _KEYWORDS = ("none", "file")
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +125,7 @@ class FleetLeases:
     settings: LeaseSettings
     fleets: Sequence[Fleet]
 
-    def run(self, work: Callable[[Composition], Coroutine[Any, Any, T]]) -> T:
+    def run[T](self, work: Callable[[Composition], Coroutine[Any, Any, T]]) -> T:
         """Run ``work`` while holding the leases of all fleets. Raises ``CommandError`` if one is not available.
 
         The provider and the services that ``work`` gets make changes only while the leases are valid.

@@ -96,7 +96,7 @@ def write_or_plan(
             return _joined([(await writer.write(one)).change for one in decided], asked), None
         fleets = tuple(fleet for fleet, _ in asked)
         reports = [await writer.foresee(one) for one in decided]
-        whole = map(partial(with_later_passes, resumes=False), fleets, reports)
+        whole = map(partial(with_later_passes, resumes=False), fleets, reports, strict=True)
         result = Result(fleets, tuple(whole), dry_run=True)
         return _joined([one.change for one in decided], asked), Preview(result)
 

@@ -84,7 +84,7 @@ def preview(options: CommandOptions, fleets: Sequence[Fleet]) -> Preview:
         return Preview(Result(tuple(fleets), (), dry_run=True, errors=errors), error.code)
     failed = [one for one in reports if one.plan is None]
     errors = {one.fleet: next(iter(one.error_messages), "not observed") for one in failed}
-    whole = tuple(map(with_later_passes, fleets, reports))
+    whole = tuple(map(with_later_passes, fleets, reports, strict=True))
     return Preview(
         Result(tuple(fleets), whole, dry_run=True, errors=errors),
         failure_code(failed[0].error) if failed else Exit.DONE,

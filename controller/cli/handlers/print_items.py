@@ -104,7 +104,7 @@ def print_pages(
         is_new = rows[0] != header
         header = rows[0]
         needed = [max(map(display_width, column)) for column in zip(*rows, strict=True)]
-        widths = needed if is_new else list(map(max, needed, widths))
+        widths = needed if is_new else list(map(max, needed, widths, strict=True))
         lines = print_columns(rows, width=printer.out.table_width, at_least=widths)
         printer.data("\n".join(lines if is_new and printing.headers else lines[1:]))
     if header is None and not any(page.missing for page in printed):

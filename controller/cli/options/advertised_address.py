@@ -56,7 +56,7 @@ def _own_address(family: socket.AddressFamily) -> str:
     name = socket.gethostname()
     try:
         found = [str(one[4][0]) for one in socket.getaddrinfo(name, None, family)]
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return name
     return next(
         (one for one in found if not is_loopback(one) and not one.startswith("fe80:")), name

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from datetime import datetime
     from typing import Any
 
-T = TypeVar("T")
 
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
 _UNITS = re.compile("".join(rf"(?:(\d{{1,12}}(?:\.\d+)?){unit})?" for unit in "hms"))
@@ -35,7 +34,7 @@ def read_end(
     return _parsed(parse_end, given)
 
 
-def _parsed(parse: Callable[[str], T], given: str | None) -> T | None:
+def _parsed[T](parse: Callable[[str], T], given: str | None) -> T | None:
     try:
         return None if given is None else parse(given)
     except ValueError as error:

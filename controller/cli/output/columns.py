@@ -38,7 +38,7 @@ def print_columns(
         rows = [(*row[:-1], invocation.complete(row[-1])) for row in rows]
     shown = [[legible(cell).replace("\n", " ") for cell in row] for row in rows]
     widths = [max(map(display_width, column)) for column in zip(*shown, strict=True)]
-    widths = list(map(max, widths, at_least)) or widths
+    widths = list(map(max, widths, at_least, strict=False)) or widths
     if width is not None and sum(widths) + len(gap) * (len(widths) - 1) > width:
         gap = min(gap, NARROW_GAP, key=len)
     room = None if width is None or not fold else width - _start_of_last(widths, gap)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.cli.config.loaded_fleets import paths_to_reconcile
 from controller.cli.output.columns import pad, print_columns
@@ -50,7 +50,7 @@ MAX_INSTANCES = 20
 MAX_DELETIONS = 5
 """Deleted VMs among the events; ``get events`` lists more."""
 
-Section: TypeAlias = tuple[str, "list[str]"]
+type Section = tuple[str, list[str]]
 """A heading and the lines below it."""
 
 

@@ -169,6 +169,6 @@ def shorten_words(text: str) -> str:
 def _encodes_unicode(stream: TextIO) -> bool:
     try:
         "■→·".encode(getattr(stream, "encoding", None) or "utf-8")
-    except (UnicodeEncodeError, LookupError):
+    except UnicodeEncodeError, LookupError:
         return False
     return True

@@ -54,7 +54,7 @@ def read_times(cells: Sequence[Cell], zone: tzinfo) -> tuple[list[datetime], boo
     for cell in cells:
         try:
             time = _time(cell.text, is_day_first=is_day_first)
-        except (ValueError, OverflowError, OSError):
+        except ValueError, OverflowError, OSError:
             raise CellError(cell, "is not a date with a time", _WRITE_TIME) from None
         if time.tzinfo is None:
             # When the clock is set back, the same times follow a second time.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from controller.cli.handlers.observe_fleets import print_errors
 from controller.cli.handlers.open_provider import composed
@@ -38,12 +38,9 @@ class Record(Protocol):
         ...
 
 
-_Record = TypeVar("_Record", bound=Record)
-
-
-def in_own_regions(
-    settings: Settings, runs: Iterable[Callable[[Composition], Coroutine[None, None, _Record]]]
-) -> list[_Record]:
+def in_own_regions[Run: Record](
+    settings: Settings, runs: Iterable[Callable[[Composition], Coroutine[None, None, Run]]]
+) -> list[Run]:
     """Make each run in a new region, so that its times do not depend on the others."""
     records = []
     for run in runs:
@@ -88,10 +85,10 @@ async def create_fleet(
     return report
 
 
-def print_records(
+def print_records[Run: Record](
     request: SimulateRequest,
-    records: Sequence[_Record],
-    lines: Callable[[_Record], Iterable[str]],
+    records: Sequence[Run],
+    lines: Callable[[Run], Iterable[str]],
     kind: str,
     more: Mapping[str, Json] | None = None,
 ) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.autoscale import counts, edits
 from controller.core.autoscale.decide import decide
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from controller.core.model.observed import Member, ScalingMemory
     from controller.spec.values import Pool
 
-SamplesOf: TypeAlias = "Callable[[Pool], Mapping[str, Series]]"
+type SamplesOf = Callable[[Pool], Mapping[str, Series]]
 """Returns the samples of a pool by the name of the metric."""
 
 _CLOCK_DIFFERENCE = timedelta(minutes=1)

@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.context import pending_deletions
@@ -45,10 +45,9 @@ if TYPE_CHECKING:
     from controller.core.scaling.victims import DeletionGuard
     from controller.spec.values import Fleet, Pool, PoolVersion
 
-ScaleInRule: TypeAlias = "Callable[[PlanningContext], DeletionGuard | None]"
+type ScaleInRule = Callable[[PlanningContext], DeletionGuard | None]
 """Returns the guard of a feature; None if the fleet does not use it."""
 
-_Result = TypeVar("_Result")
 _NAME = attrgetter("name")
 _FACTS = object()
 """The key of ``facts`` among the results of a context with decisions."""
@@ -204,17 +203,17 @@ class PlanningContext:
         by_member = {name: pools[pool.name] for name, pool in self.pools.items()}
         return replace(self, fleet=fleet, pools=by_member)
 
-    def cached(self, key: object, compute: Callable[[PlanningContext], _Result]) -> _Result:
+    def cached[Result](self, key: object, compute: Callable[[PlanningContext], Result]) -> Result:
         """Compute a result once from the ``facts`` and ``key``, so that no decision outdates it. Callers must not change it."""
         return self.facts.cached_with_decisions(key, compute)
 
-    def cached_with_decisions(
-        self, key: object, compute: Callable[[PlanningContext], _Result]
-    ) -> _Result:
+    def cached_with_decisions[Result](
+        self, key: object, compute: Callable[[PlanningContext], Result]
+    ) -> Result:
         """As ``cached``, but ``compute`` sees the decisions, and is called again for other ones."""
         if key not in self._results:
             self._results[key] = compute(self)
-        result: _Result = self._results[key]
+        result: Result = self._results[key]
         return result
 
     def as_wanted(self, pool: Pool) -> Pool:
@@ -316,25 +315,25 @@ class PlanningContext:
         return self.topology.count(members)
 
 
-def once_per_context(
-    function: Callable[[PlanningContext], _Result],
-) -> Callable[[PlanningContext], _Result]:
+def once_per_context[Result](
+    function: Callable[[PlanningContext], Result],
+) -> Callable[[PlanningContext], Result]:
     """Cache a function of the facts. It gets the context without decisions, in whichever phase it is first called."""
 
     @wraps(function)
-    def cached(context: PlanningContext) -> _Result:
+    def cached(context: PlanningContext) -> Result:
         return context.cached(function, function)
 
     return cached
 
 
-def once_per_decisions(
-    function: Callable[[PlanningContext], _Result],
-) -> Callable[[PlanningContext], _Result]:
+def once_per_decisions[Result](
+    function: Callable[[PlanningContext], Result],
+) -> Callable[[PlanningContext], Result]:
     """Cache a function that reads ``context.decisions``."""
 
     @wraps(function)
-    def cached(context: PlanningContext) -> _Result:
+    def cached(context: PlanningContext) -> Result:
         return context.cached_with_decisions(function, function)
 
     return cached

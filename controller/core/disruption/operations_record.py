@@ -13,6 +13,7 @@ from __future__ import annotations
 import hashlib
 import re
 from dataclasses import dataclass, replace
+from itertools import starmap
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
@@ -95,7 +96,7 @@ def read_operations(observed: Observed) -> dict[str, Reach]:
 
 def tag_value(observed: Observed, entries: Mapping[str, Reach]) -> str:
     """Return the value of ``evenkeel-operation``. If it is long, it leaves the VMs that were passed over to their own tags."""
-    is_long = len(" ".join(map(_text, entries, entries.values()))) > VALUE_LIMIT
+    is_long = len(" ".join(starmap(_text, entries.items()))) > VALUE_LIMIT
     stored = dict(entries)
     for key, reach in entries.items():
         may_refer = reach.passed and (is_long or reach.follows_tags)
@@ -119,7 +120,7 @@ def parse_operations(value: str) -> dict[str, Reach]:
 
 def format_operations(entries: Mapping[str, Reach]) -> str:
     """Return the value of ``evenkeel-operation``, without the last entries if it has no room for them."""
-    texts = map(_text, entries, entries.values())
+    texts = starmap(_text, entries.items())
     return " ".join(tag_values.split(" ".join(texts))[:_PARTS])
 
 

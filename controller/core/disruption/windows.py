@@ -7,7 +7,7 @@ of them, and includes both occurrences of those that the clock repeats.
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.spec.values import Period
 
@@ -23,7 +23,7 @@ _SEARCHES = (timedelta(0), timedelta(days=8), timedelta(days=40), HORIZON)
 _DAY = timedelta(days=1)
 _SECOND = timedelta(seconds=1)
 
-_Span: TypeAlias = tuple[datetime, datetime]
+type _Span = tuple[datetime, datetime]
 """From the first moment until just before the second."""
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 from itertools import combinations
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.placement import spread
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from controller.spec.values import Fleet, Pool
 
-Counts: TypeAlias = "Counter[tuple[str, str]]"
+type Counts = Counter[tuple[str, str]]
 """VMs by the name of their pool and their domain."""
 
 

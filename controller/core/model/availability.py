@@ -172,16 +172,13 @@ _ON = frozenset({PowerState.RUNNING, PowerState.STARTING})
 _OFF = frozenset({PowerState.STOPPING, PowerState.STOPPED})
 _DEALLOCATED = frozenset({PowerState.DEALLOCATING, PowerState.DEALLOCATED})
 _FAILED = frozenset({ProvisioningState.FAILED, ProvisioningState.CANCELED})
-# A pass classifies each VM many times, and in Python 3.11 reading a member of an enum takes as long as a call.
-_SUCCEEDED, _UNHEALTHY, _RUNNING = ProvisioningState.SUCCEEDED, Health.UNHEALTHY, Phase.RUNNING
-_POWERED, _INITIALIZING = PowerState.RUNNING, Health.INITIALIZING
 
 
 def classify(instance: Instance, now: datetime) -> Phase:
     """Return the phase of a VM at ``now``."""
     state = instance.provisioning_state
     # The usual case.
-    if state is _SUCCEEDED and instance.power_state in _ON:
+    if state is ProvisioningState.SUCCEEDED and instance.power_state in _ON:
         return _running_phase(instance)
     if state is ProvisioningState.DELETING:
         return Phase.DELETING
@@ -197,7 +194,7 @@ def classify(instance: Instance, now: datetime) -> Phase:
 def is_provisioned(instance: Instance) -> bool:
     """Whether the last operation on a VM has succeeded, or has failed only for extensions that the spec does not have."""
     if instance.provisioning_state not in _FAILED:
-        return instance.provisioning_state is _SUCCEEDED
+        return instance.provisioning_state is ProvisioningState.SUCCEEDED
     failure = instance.failure
     if failure is None or not is_extension_failure(failure.code) or has_failed_extension(instance):
         return False
@@ -230,11 +227,11 @@ def is_degraded_since_creation(instance: Instance, now: datetime) -> bool:
 def is_normal(instance: Instance) -> bool:
     """Whether Azure shows a VM as running at any time of a pass, and shows no failure. Most VMs do, so searches for others skip it."""
     return (
-        instance.provisioning_state is _SUCCEEDED
-        and instance.power_state is _POWERED
+        instance.provisioning_state is ProvisioningState.SUCCEEDED
+        and instance.power_state is PowerState.RUNNING
         and instance.failure is None
-        and instance.health is not _INITIALIZING
-        and _running_phase(instance) is _RUNNING
+        and instance.health is not Health.INITIALIZING
+        and _running_phase(instance) is Phase.RUNNING
     )
 
 
@@ -274,7 +271,7 @@ def surely_never_ran(instance: Instance, now: datetime) -> bool:
 def is_surely_off(instance: Instance, now: datetime) -> bool:
     """Whether a failed or evicted VM certainly does not run, so that it can be replaced while it still exists."""
     # The usual case.
-    if instance.power_state is _POWERED:
+    if instance.power_state is PowerState.RUNNING:
         return False
     phase = classify(instance, now)
     never_ran = phase is Phase.FAILED_CREATE and ever_ran(instance, now) is Answer.NO
@@ -304,12 +301,12 @@ def depends_on_unknown_power(instance: Instance) -> bool:
 
 
 def _running_phase(instance: Instance) -> Phase:
-    if instance.health is _UNHEALTHY:
+    if instance.health is Health.UNHEALTHY:
         return Phase.UNHEALTHY
     # In recorded Azure responses the VM itself is Succeeded although one of its extensions has failed.
     if instance.extensions and has_failed_extension(instance):
         return Phase.DEGRADED
-    return _RUNNING
+    return Phase.RUNNING
 
 
 def _is_evicted(instance: Instance) -> bool:
@@ -385,6 +382,8 @@ def _was_not_allocated(instance: Instance) -> bool:
 
 def _was_started(instance: Instance) -> bool:
     """Whether its error says so, or an extension was installed, which only the agent in a running VM can do."""
-    if any(extension.state is _SUCCEEDED for extension in instance.extensions or ()):
+    if any(
+        extension.state is ProvisioningState.SUCCEEDED for extension in instance.extensions or ()
+    ):
         return True
     return instance.failure is not None and vm_was_started(instance.failure.code)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Phase
 from controller.core.model.reasons import Prevented, Reason
@@ -84,7 +84,7 @@ LIFECYCLE = frozenset(
 )
 """Events of rollouts and of the work on single VMs. The daemon also logs them."""
 
-AnyReason: TypeAlias = EventReason | Prevented | Phase | Reason
+AnyReason = EventReason | Prevented | Phase | Reason
 """Every reason that an event can have."""
 
 

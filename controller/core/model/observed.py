@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from controller.core.model.availability import is_normal
 from controller.core.model.roles import members_in
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from providers.migration import OldSet
     from providers.slots import SlotResource
 
-
-_Result = TypeVar("_Result")
 
 MAX_SERIAL = 99_999_999
 """Eight digits: enough for 270 years if a fleet replaces a thousand VMs a day."""
@@ -441,11 +439,11 @@ class Observed:
     results: dict[str, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """What was computed from this observation. A changed copy starts without results."""
 
-    def cached(self, key: str, compute: Callable[[], _Result]) -> _Result:
+    def cached[Result](self, key: str, compute: Callable[[], Result]) -> Result:
         """Compute a result that depends only on this observation once. Callers must not change it."""
         if key not in self.results:
             self.results[key] = compute()
-        result: _Result = self.results[key]
+        result: Result = self.results[key]
         return result
 
     @property

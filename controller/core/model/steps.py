@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model import disruptions
 from controller.core.model.companions import CompanionPlan
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from providers.base import LockChange, Operation, Priority
     from providers.slots import DiskGrowth, ResourceRequest
 
-FieldDrift: TypeAlias = disruptions.FieldDrift
-MemberDrift: TypeAlias = disruptions.MemberDrift
+FieldDrift = disruptions.FieldDrift
+MemberDrift = disruptions.MemberDrift
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,7 +236,7 @@ class Prepare:
         return self.resource.rpartition("/")[2]
 
 
-Step: TypeAlias = (
+Step = (
     EnsureSet
     | Create
     | Delete

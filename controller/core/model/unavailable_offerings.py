@@ -499,7 +499,7 @@ def _decode_one(piece: str) -> UnavailableOffering | None:
     zone, size, priority, code, end, template, within, *_ = [*parts, "", ""]
     try:
         until = datetime.fromtimestamp(int(end, 16), UTC)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return None
     priorities = {"R": Priority.REGULAR, "S": Priority.SPOT, "*": None}
     if priority not in priorities:

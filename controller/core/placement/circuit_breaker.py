@@ -7,7 +7,7 @@ The others follow when it runs, or get another size or zone if it is refused aga
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.placement.offerings import half_open_block
 from providers.base import Priority
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from controller.core.placement.placement import PlacementRequest
     from controller.core.placement.spread import Cell
 
-_Place: TypeAlias = "tuple[str | None, Priority]"
+type _Place = tuple[str | None, Priority]
 """A zone (None in a regional scale set) and a priority."""
 
 

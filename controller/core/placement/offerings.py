@@ -21,8 +21,6 @@ if TYPE_CHECKING:
 
 REGIONAL_QUOTA = "cores"
 SPOT_QUOTA = "lowPriorityCores"
-# Both are read for each new VM, and in Python 3.11 reading a member of an enum takes as long as a call.
-_SPOT, _SPREAD = Priority.SPOT, SizeAllocation.CAPACITY_SPREAD
 
 
 class Costs(Protocol):
@@ -250,7 +248,7 @@ class PoolOfferings:
     def refusal_in(self, zone: str | None, wanted: Priority | None = None) -> Blocked | None:
         """Return why no VM of the pool, or none of a ``wanted`` priority, can even be tried in a zone; None if one can."""
         spot = self.pool.spot
-        priorities = [_SPOT] if spot else []
+        priorities = [Priority.SPOT] if spot else []
         if (
             not spot
             or spot.fallback_to_regular
@@ -258,7 +256,7 @@ class PoolOfferings:
             or spot.regular_percentage_above_base
         ):
             priorities.append(Priority.REGULAR)
-        falls_back = wanted is _SPOT and spot and spot.fallback_to_regular
+        falls_back = wanted is Priority.SPOT and spot and spot.fallback_to_regular
         if wanted and not falls_back:
             priorities = [wanted]
         found = (
@@ -279,7 +277,7 @@ class PoolOfferings:
         """
         lacking, costs, too_dear = "", budget.costs, None
         choices = self.available(zone, priority)
-        if self.pool.size_allocation is _SPREAD:
+        if self.pool.size_allocation is SizeAllocation.CAPACITY_SPREAD:
             choices = tuple(sorted(choices, key=lambda one: (_load(one, present), one.rank)))
         if costs:
             choices = costs.paid_first(choices, priority)
@@ -314,7 +312,7 @@ def offers_all(catalog: Catalog, fleets: Iterable[Fleet]) -> bool:
     """Whether the catalog has all sizes of the fleets in its location, in all their zones."""
     return all(
         (facts := catalog.sizes.get(choice.name)) is not None
-        and not _not_offered(facts, zone, _SPOT if pool.spot else Priority.REGULAR)
+        and not _not_offered(facts, zone, Priority.SPOT if pool.spot else Priority.REGULAR)
         for fleet in fleets
         if fleet.ref.location.lower() == catalog.location.lower()
         for pool in fleet.pools
@@ -350,7 +348,7 @@ def _load(choice: SizeChoice, present: Counter[str]) -> float:
 
 
 def _quotas(facts: SizeFacts, priority: Priority) -> tuple[str, ...]:
-    if priority is _SPOT:
+    if priority is Priority.SPOT:
         return (SPOT_QUOTA,)
     return (facts.family, REGIONAL_QUOTA)
 

@@ -20,7 +20,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from functools import lru_cache
 from math import lcm
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from controller.core.placement.min_cost_flow import Arc, FlowNetwork, pack
 from providers.base import Priority
@@ -48,8 +48,7 @@ _CRITERIA = (
 """Criteria for the choice, the most important first. ``last`` are running VMs when adding, deletion costs when deleting."""
 _WEIGHTS = {name: pack([name == one for one in _CRITERIA]) for name in _CRITERIA}
 
-_Key = TypeVar("_Key")
-_Items = tuple[tuple[_Key, int], ...]
+type _Items[Key] = tuple[tuple[Key, int], ...]
 """A mapping to numbers, as a tuple that can be the key of a cache."""
 
 
@@ -383,8 +382,8 @@ def _cost(**criteria: int) -> int:
     return sum(cost * _WEIGHTS[name] for name, cost in criteria.items())
 
 
-def _count(counts: Mapping[Cell, int], key: Callable[[Cell], _Key]) -> Counter[_Key]:
-    found: Counter[_Key] = Counter()
+def _count[Key](counts: Mapping[Cell, int], key: Callable[[Cell], Key]) -> Counter[Key]:
+    found: Counter[Key] = Counter()
     for cell, number in counts.items():
         found[key(cell)] += number
     return found

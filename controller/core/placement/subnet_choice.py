@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.steps import Create
 from controller.core.placement.network_preflight import needs_of, usable_spares
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
     from providers.base import NetworkFacts
 
-_Options: TypeAlias = tuple[str, ...]
+type _Options = tuple[str, ...]
 """The subnets in which one address may be, in lower case and in the order of preference."""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.placement import nat_ports, network_preflight
 from controller.core.placement.offerings import QuotaBudget
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Pool
     from providers.base import Catalog
 
-    Members: TypeAlias = Sequence[tuple[Member, Pool]]
+    type Members = Sequence[tuple[Member, Pool]]
     """VMs with their pools."""
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -39,8 +39,6 @@ COMBINED = "(combined from similar events): "
 
 _KIND = 4
 """Length of the key of a combined event. The keys of other events also have the message."""
-
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +217,7 @@ def _counted(before: Entry | None, event: Event, at: datetime, *, combined: bool
     return LoggedEvent(event, first, last, known.count + 1, combined)
 
 
-def _put(entries: dict[_Key, _T], key: _Key, value: _T) -> None:
+def _put[T](entries: dict[_Key, T], key: _Key, value: T) -> None:
     """Set an entry and move it to the end. Above ``CAPACITY``, remove the first entry."""
     entries.pop(key, None)
     entries[key] = value
@@ -227,12 +225,12 @@ def _put(entries: dict[_Key, _T], key: _Key, value: _T) -> None:
         del entries[next(iter(entries))]
 
 
-def _is_first(entries: Mapping[_Key, _T], condition: Callable[[_T], bool]) -> bool:
+def _is_first[T](entries: Mapping[_Key, T], condition: Callable[[T], bool]) -> bool:
     """Whether a condition is true for the first entry."""
     return bool(entries) and condition(next(iter(entries.values())))
 
 
-def _drop_first(entries: dict[_Key, _T], is_over: Callable[[_T], bool]) -> None:
+def _drop_first[T](entries: dict[_Key, T], is_over: Callable[[T], bool]) -> None:
     """Remove entries from the start until one is not over. Later ones wait until it is their turn."""
     while entries and is_over(entries[first := next(iter(entries))]):
         del entries[first]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.interventions import approval_of
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import Json, ScaleSet
 
-ApprovalOrigin: TypeAlias = "Callable[[str], Mapping[str, Json] | None]"
+type ApprovalOrigin = Callable[[str], Mapping[str, Json] | None]
 """Returns how an approval token was given outside of the specs, and ``by`` whom; None if it was not."""
 
 SPEC: Mapping[str, Json] = {"from": "spec"}

@@ -108,7 +108,7 @@ def read_record(line: bytes) -> Record | str:
         return "the line is incomplete"
     try:
         record = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "the line is not JSON"
     if not isinstance(record, dict) or not _has_chain_keys(record):
         return "the line is not a record: it has no number or hashes"
@@ -188,7 +188,7 @@ def _is_canonical(record: dict[str, Any], line: bytes) -> bool:
     """Whether a line has the form that this module writes. Python's JSON reader also accepts other text, such as NaN."""
     try:
         return _canonical(record) + b"\n" == line
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
 
 

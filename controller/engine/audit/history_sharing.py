@@ -10,7 +10,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.audit.known_vms import KnownFleet
 from controller.core.audit.mentions import by_vm
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from providers.base import Provider
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 MAX_DELAY_SECONDS = 5.0
 """How long a deletion waits for the copy of its record. If that is not enough, the others of its pass do not wait."""
@@ -149,7 +148,7 @@ class _BeforeDeletions(Middleware):
     share: Callable[[Iterable[str]], Awaitable[None]]
     is_too_slow: bool = False
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         is_single = change.call is Call.OPERATE and isinstance(change.request, SingleDelete)
         if (change.call is Call.DELETE or is_single) and not self.is_too_slow:
             try:

@@ -71,7 +71,7 @@ def from_bytes(content: bytes) -> KnownFleet:
     """Read the stored form; nothing is known if it is damaged."""
     try:
         return _fleet(json.loads(content))
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return KnownFleet()
 
 

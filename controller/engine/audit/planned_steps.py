@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.disruptions import Migrate
 from controller.core.model.steps import Install, Operate, Prepare, SetLock, Sweep, Tag, Traffic
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from controller.core.model.steps import Step
     from providers.middleware import Change
 
-_WithRequest: TypeAlias = Tag | SetLock | Install | Operate | Traffic | Migrate | Sweep | Prepare
+_WithRequest = Tag | SetLock | Install | Operate | Traffic | Migrate | Sweep | Prepare
 
 
 def reason_for(change: Change, name: str, steps: Sequence[Step]) -> StepReason | None:

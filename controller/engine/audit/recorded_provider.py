@@ -16,7 +16,7 @@ import os
 import uuid
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.core.model.snapshots import parse_serials
@@ -57,7 +57,6 @@ if TYPE_CHECKING:
     from providers.base import Document, Json, Provider
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 _OWN_TAGS = "evenkeel-"
 """Only tags with this prefix are recorded, because other tags may contain secrets."""
@@ -154,7 +153,7 @@ class _AuditMiddleware(Middleware):
         self._first = asyncio.Lock()
         self._sent = 0
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Record the intent, send the change, and record the result."""
         async with self._recorded(
             _call_name(change), self._reasons(change), _request_document(change)

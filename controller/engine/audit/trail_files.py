@@ -216,7 +216,7 @@ def read_head(path: Path) -> Anchor | None:
     try:
         found = json.loads(_head_bytes(companion_file(path, "head")))
         return Anchor(int(found["seq"]), str(found["hash"]))
-    except (OSError, ValueError, LookupError, TypeError, OverflowError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, OverflowError, RecursionError:
         return None
 
 
@@ -226,7 +226,7 @@ def is_copied(path: Path) -> bool:
     try:
         number = json.loads(_head_bytes(head))["inode"]
         return type(number) is int and number != head.stat().st_ino
-    except (OSError, ValueError, LookupError, TypeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, RecursionError:
         return False
 
 

@@ -9,7 +9,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Phase, classify
 from controller.engine.observe.addresses import failure_text, group_of, read_addresses
@@ -32,7 +32,7 @@ FOR_MISSING = timedelta(minutes=10)
 FOR_KNOWN = timedelta(hours=1)
 """After this time, all are read again: a NIC can get another address, and another VM its old one."""
 
-_Vms: TypeAlias = "frozenset[tuple[str, datetime | None]]"
+type _Vms = frozenset[tuple[str, datetime | None]]
 """Names in lower case with the time of creation, because a name can be used again."""
 
 

@@ -13,7 +13,7 @@ import base64
 import hashlib
 import json
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from controller.core.acceptance.acceptance import (
     AcceptedSpec,
@@ -43,8 +43,8 @@ FILE_NAME = "sources.json"
 MAX_BYTES = 1024 * 1024 * 1024
 """Maximum size of the file. It is larger than that of any set of specs that can be reconciled."""
 
-_Json: TypeAlias = "dict[str, Any]"
-TextKey: TypeAlias = tuple[str, str]
+type _Json = dict[str, Any]
+type TextKey = tuple[str, str]
 """The key of a fleet and the digest of its spec."""
 
 

@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.acceptance.acceptance import (
     AcceptedSpec,
@@ -52,7 +52,7 @@ _MIN_PAUSE_SECONDS = 0.01
 _UNKNOWN_TIME = datetime(9000, 1, 1, tzinfo=UTC)
 """Saved in place of a time that may be wrong. The next process replaces a time in the future by its present one."""
 
-OnChange: TypeAlias = Callable[[AcceptedSpecs], None]
+type OnChange = Callable[[AcceptedSpecs], None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ import math
 from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.requeue.schedule import Urgency, rank
 from controller.engine.system.clock import sleep_unless
@@ -49,9 +49,9 @@ class QueueEntry:
     batch: Batch | None = field(default=None, compare=False)
 
 
-_Heap: TypeAlias = list[tuple[float, str, int]]
+type _Heap = list[tuple[float, str, int]]
 """Due times, keys and numbers of entries. An item whose number is no longer that of its key is outdated."""
-_Kind: TypeAlias = tuple[str, Urgency, bool, Batch | None, tuple[tuple[str, int], ...]]
+type _Kind = tuple[str, Urgency, bool, Batch | None, tuple[tuple[str, int], ...]]
 """Lane, urgency, failing, batch and shares. Entries that agree in these are taken in the order of their due times."""
 
 

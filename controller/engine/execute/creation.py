@@ -341,7 +341,7 @@ async def _allow_connections(work: ExecutionContext, progress: Progress, step: C
             await work.provider.change_traffic(
                 work.fleet.ref, TrafficChange(pool, {}, {step.instance: nics})
             )
-        except (Forbidden, NotFound, Rejected):
+        except Forbidden, NotFound, Rejected:
             # The slot needs its VM more than its connections, which a record of the VM then restores.
             now = work.clock.now
             memory = memory_updates.after_unconfirmed_traffic(

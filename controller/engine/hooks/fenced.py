@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.core.model.hooks import HookAnswer, HookResult
 from providers.errors import LeaseLost
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 CHECK_SECONDS = 1.0
 """How often the right is checked while hooks run. They may take longer than a short lease lasts."""
 
-Refusal: TypeAlias = "Callable[[ScaleSetRef], str | None]"
+type Refusal = Callable[[ScaleSetRef], str | None]
 """Returns why a fleet may not be changed now, or None."""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import asyncio
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from controller.engine.services import HookRunner, Services
     from controller.spec.values import Fleet
 
-Waiting: TypeAlias = "Callable[[], AbstractAsyncContextManager[None]]"
+type Waiting = Callable[[], AbstractAsyncContextManager[None]]
 """Returns a block during which a pass does not count as running."""
 
 

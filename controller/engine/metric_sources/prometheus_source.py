@@ -167,5 +167,5 @@ def _several(count: int) -> str:
 def _error_in(body: bytes) -> bytes:
     try:
         return str(json.loads(body)["error"]).encode(errors="replace")
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return b"" if body.lstrip().startswith(b"<") else body

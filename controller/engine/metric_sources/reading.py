@@ -89,7 +89,7 @@ def _time(value: object, origin: str) -> datetime:
             return datetime.fromtimestamp(value, UTC)
         if isinstance(value, str) and (found := datetime.fromisoformat(value)).tzinfo:
             return found.astimezone(UTC)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         pass
     raise MetricError(
         f"{origin} is malformed: `time` must be seconds since 1970, or a time such as 2026-11-21T12:00:00Z"

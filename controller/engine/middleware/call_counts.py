@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from providers.errors import ProviderError
 from providers.middleware import Call, Change, Middleware
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import MonotonicClock
     from providers.base import Provider
 
-T = TypeVar("T")
 
 ACCEPTED = "ok"
 FAILED = "broken"
@@ -37,12 +36,12 @@ class MeteringMiddleware(Middleware):
         self._clock = clock
         self._observer = observer
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Measure an observation."""
         with self._timed(call):
             return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Measure a change."""
         with self._timed(change.call):
             return await call_next()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Change, Middleware
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import MonotonicClock
     from providers.base import Provider
 
-T = TypeVar("T")
 
 LAST_CALL_SECONDS = 10.0
 """How long a call may take at least. A short time limit still allows one pass."""
@@ -37,7 +36,7 @@ class Deadline(Middleware):
         self._end = clock.elapsed + seconds
         self._passed = False
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Read. Raises ``DeadlinePassed`` at the time limit, and for all later reads."""
         del call
         if not self._passed:
@@ -46,7 +45,7 @@ class Deadline(Middleware):
         self._passed = True
         raise DeadlinePassed("Timeout", "no answer came before the time limit")
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change. Raises ``OutcomeUnknown`` at the time limit, because it may have been made."""
         del change
         if self._clock.elapsed > self._end + LAST_CHANGE_SECONDS:
@@ -58,7 +57,7 @@ class Deadline(Middleware):
                 "Timeout", "no answer came before the time limit; the change may have been made"
             ) from error
 
-    async def _limited(self, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def _limited[T](self, call_next: Callable[[], Awaitable[T]]) -> T:
         left = self._end - self._clock.elapsed
         async with asyncio.timeout(max(left, LAST_CALL_SECONDS)):
             return await call_next()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.engine.lease.fleet_lease import key_of
 from providers.base import SingleDelete
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from providers.base import OrphanQuery, Provider, ScaleSetRef, ScaleSetSnapshot
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 MAX_OBSERVATION_AGE_SECONDS = 30.0
 """How old the last observation of a VM, or of an empty scale set, may be when it is deleted (decision 0018)."""
@@ -45,7 +44,7 @@ class LeaseMiddleware(Middleware):
         super().__init__(provider)
         self._fleet_lease = fleet_lease
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send the change if the lease outlasts it."""
         need = self._fleet_lease.mutation_seconds
         refusal = self._fleet_lease.write_refusal(key_of(change.ref), need)
@@ -90,7 +89,7 @@ class FreshObservationMiddleware(Middleware):
             self._observed_at |= {(ref.id.lower(), name.lower()): started for name in (*names, "")}
         return snapshot
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send the change, unless it is a deletion after an old observation."""
         if _deletes(change):
             now = self._clock.elapsed

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.requeue.read_budget import list_pages
 from controller.engine.middleware.lease_fence import with_lease
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from controller.engine.middleware.slow_start import SlowStart
     from controller.engine.system.clock import DaemonClock
     from providers.base import OrphanQuery, Provider, ScaleSetRef, ScaleSetSnapshot
-
-T = TypeVar("T")
 
 
 def gated_provider(
@@ -84,7 +82,7 @@ class RequestGate(Middleware):
         self.pages += (self.last_pages or list_pages(len(snapshot.instances))) - 1
         return snapshot
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change unless it is refused. A creation first waits for its turn in the slow start."""
         if change.call is not Call.CREATE:
             self._check()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from providers.errors import Throttled
 from providers.middleware import Call, Change, Middleware
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from controller.engine.system.clock import Clock, MonotonicClock
     from providers.base import Provider
 
-T = TypeVar("T")
 
 _TOLERANCE = 1e-3
 """Seconds by which a timer may end early."""
@@ -66,15 +65,15 @@ class RetryAfterMiddleware(Middleware):
         self._times = times
         self._key = key
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Observe, unless such a request was throttled."""
         return await self._send(call, call_next)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change, unless such a request was throttled."""
         return await self._send(change.call, call_next)
 
-    async def _send(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def _send[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         refusal = self._times.refusal(self._key, call)
         if refusal is not None:
             raise refusal

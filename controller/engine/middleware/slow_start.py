@@ -56,7 +56,7 @@ class SlowStart:
             self._in_flight += 1
         try:
             yield
-        except (LeaseLost, RetryLater):
+        except LeaseLost, RetryLater:
             # The request was not sent, so it says nothing about the platform.
             raise
         except CallError:

@@ -43,7 +43,7 @@ class SubscriptionSearch:
         """Return the keys of fleets that may be this one; none if the list is not allowed. Raises ``ProviderError``."""
         try:
             found = await self._find(fleet.ref.subscription)
-        except (Forbidden, Rejected):
+        except Forbidden, Rejected:
             return ()
         keys = sorted(key for key, one in found.items() if one.name == fleet.name)
         return tuple([key for key in keys if await self._may_be_same(fleet, found[key])])
@@ -60,6 +60,6 @@ class SubscriptionSearch:
             return True
         try:
             seen = await self.provider.observe(other.ref)
-        except (Forbidden, NotFound, Rejected):
+        except Forbidden, NotFound, Rejected:
             return False
         return without_spec.shares_template(fleet, read_snapshot(other.ref, seen))

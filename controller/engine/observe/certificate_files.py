@@ -31,6 +31,6 @@ def expiry(path: Path, *, is_bundle: bool = False) -> date | None:
                 x509.load_der_x509_certificate(base64.b64decode(block)).not_valid_after_utc.date()
                 for block in (blocks if is_bundle else blocks[:1])
             ]
-    except (OSError, ValueError, x509.InvalidVersion):
+    except OSError, ValueError, x509.InvalidVersion:
         return None
     return max(days, default=None)

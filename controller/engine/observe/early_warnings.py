@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import with_counts
 from controller.core.early_warnings import findings, headroom, images
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import Document, NetworkFacts, Provider, ScaleSetRef
 
-T = TypeVar("T")
 
 _CLIENT_CERTIFICATE = "AZURE_CLIENT_CERTIFICATE_PATH"
 
@@ -159,7 +158,7 @@ class _Check:
         check = partial(headroom.reservation_findings, need, self.fleet, self.observed)
         return await self._confirmed(need, ("reservations", group.lower()), read, check)
 
-    async def _confirmed(
+    async def _confirmed[T](
         self,
         need: headroom.Need,
         key: tuple[object, ...],
@@ -177,7 +176,7 @@ class _Check:
         last = self.lookups.latest(key, self.now, found)
         return [findings.unknown(findings.HEADROOM_LOW, what)] if last is None else last
 
-    async def _checked(
+    async def _checked[T](
         self,
         key: tuple[object, ...],
         read: Callable[[], Awaitable[T | None]],

@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from providers.errors import ProviderError
 
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from controller.engine.hooks.hook_definition import HookDefinition
 
-T = TypeVar("T")
 
 VALID_FOR = timedelta(hours=1)
 RETRY_AFTER = timedelta(minutes=10)
@@ -42,7 +41,7 @@ class Lookups:
     _answers: dict[Hashable, _Answer] = field(default_factory=dict)
     _reading: dict[Hashable, asyncio.Event] = field(default_factory=dict)
 
-    async def get(
+    async def get[T](
         self,
         key: Hashable,
         now: datetime,
@@ -65,7 +64,7 @@ class Lookups:
         self._answers[key] = _Answer(value, now, has_failed=found is None)
         return value
 
-    def latest(self, key: Hashable, now: datetime, result: T | None) -> T | None:
+    def latest[T](self, key: Hashable, now: datetime, result: T | None) -> T | None:
         """Keep and return the result of a check. If it is None, return the last one, or None."""
         known = self._answers.get(key)
         if known is None:
@@ -74,7 +73,7 @@ class Lookups:
         self._answers[key] = _Answer(value, now, has_failed=result is None)
         return value
 
-    async def _read(self, key: Hashable, read: Callable[[], Awaitable[T | None]]) -> T | None:
+    async def _read[T](self, key: Hashable, read: Callable[[], Awaitable[T | None]]) -> T | None:
         self._reading[key] = asyncio.Event()
         try:
             with suppress(ProviderError, TimeoutError):

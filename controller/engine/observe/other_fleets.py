@@ -220,7 +220,7 @@ class OtherFleets:
         try:
             async with asyncio.timeout(READ_SECONDS):
                 observed = read_snapshot(fleet.ref, await provider.observe(fleet.ref))
-        except (ProviderError, TimeoutError):
+        except ProviderError, TimeoutError:
             self.add_failure(fleet)
             return None
         self.add(fleet, observed)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from tenacity import AsyncRetrying, retry_if_exception, stop_after_attempt
 
@@ -25,10 +25,8 @@ MAX_PAUSE_SECONDS = 60.0
 MAX_RETRY_SECONDS = 60.0
 """A read that has failed for this long is not tried again, so that a command reports soon that Azure does not answer."""
 
-T = TypeVar("T")
 
-
-async def read_with_retries(read: Callable[[], Awaitable[T]], clock: Clock) -> T:
+async def read_with_retries[T](read: Callable[[], Awaitable[T]], clock: Clock) -> T:
     """Try a read up to ``ATTEMPTS`` times, with pauses of 1, 2 and 4 seconds or as given by ``Retry-After``."""
     started = clock.now
     # Nearly all reads succeed at once, and preparing retries for each took a twentieth of a pass.

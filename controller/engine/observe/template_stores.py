@@ -103,7 +103,7 @@ def from_bytes(content: bytes) -> tuple[PoolVersion, ...]:
         if _checksum(document["body"]) != document["sha256"]:
             raise DamagedError
         return tuple(_version(one) for one in document["body"]["versions"])
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         # The cause may quote the content.
         raise DamagedError from None
 

@@ -146,6 +146,6 @@ async def _read_tags(provider: Provider, fleet: Fleet) -> Mapping[str, str] | No
     try:
         async with asyncio.timeout(READ_SECONDS):
             scale_set = (await provider.observe(fleet.ref, ())).scale_set
-    except (ProviderError, TimeoutError):
+    except ProviderError, TimeoutError:
         return None
     return lower_case(scale_set.tags) if scale_set else {}

@@ -83,7 +83,7 @@ class Resources:
                     )()
             except (CallError, Conflict, NotFound) as error:
                 why = f": {error}"
-            except (Locked, Rejected):
+            except Locked, Rejected:
                 if self.clock.elapsed - started > _LAG_SECONDS:
                     raise
         raise SelftestError(f"Azure has not deleted {name_of(resource)} in time{why}")

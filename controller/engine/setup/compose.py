@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.engine.pass_report import Verdict
 from controller.engine.services import NO_SERVICES, Services
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 
 SIMULATED = "simulated"
 AZURE = "azure"
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,11 +94,11 @@ class Composition:
     monotonic_clock: MonotonicClock = field(default_factory=WallClock)
     services: Services = NO_SERVICES
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run ``work`` in a new event loop, and close all connections before it ends."""
         return event_loop.run(self._closing(work))
 
-    async def _closing(self, work: Coroutine[Any, Any, T]) -> T:
+    async def _closing[T](self, work: Coroutine[Any, Any, T]) -> T:
         try:
             return await work
         finally:

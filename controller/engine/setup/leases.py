@@ -11,7 +11,7 @@ import os
 import socket
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import NoLease
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from providers.azure.leases import AzureLeases, LeaseAccess
     from providers.leases import DocumentStore, LeaseRecord
 
-T = TypeVar("T")
 
 BY_FILE = "file"
 NONE = "none"
@@ -125,7 +124,7 @@ class _BlobDocuments:
         return self._opened
 
 
-async def while_holding(
+async def while_holding[T](
     fleet_lease: CommandLease, keys: Sequence[str], work: Callable[[], Coroutine[Any, Any, T]]
 ) -> T:
     """Run ``work`` while holding the leases of all these fleets, and release them afterwards.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal
 
 from controller.engine.system.clock import WallClock
 from controller.sources.base import Revision, Snapshot, SourceReadError
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from controller.sources.plain_source import Stopwatch
     from controller.spec.compile import CompileCache
 
-SourceKind: TypeAlias = Literal["auto", "git", "link", "plain"]
+SourceKind = Literal["auto", "git", "link", "plain"]
 
 
 def open_source(

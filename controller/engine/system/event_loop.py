@@ -10,28 +10,19 @@ from __future__ import annotations
 import asyncio
 import signal
 import threading
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
     from types import FrameType
 
-T = TypeVar("T")
 
-
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     """Run ``work`` in a new event loop. SIGTERM cancels it, as SIGINT does, and then calls the handler of the program."""
-    # Not the result of the task: Python 3.11 formats that twice when it restores the handler of SIGINT.
-    results: list[T] = []
-
-    async def keep_result() -> None:
-        results.append(await _until_sigterm(work))
-
-    asyncio.run(keep_result())
-    return results[0]
+    return asyncio.run(_until_sigterm(work))
 
 
-async def _until_sigterm(work: Coroutine[Any, Any, T]) -> T:
+async def _until_sigterm[T](work: Coroutine[Any, Any, T]) -> T:
     handler = signal.getsignal(signal.SIGTERM)
     task = asyncio.current_task()
     if not callable(handler) or task is None or not _is_main_thread():

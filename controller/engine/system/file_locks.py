@@ -169,6 +169,6 @@ def read_holder(descriptor: int) -> str:
             role=str(found["role"]),
             since=str(found["since"]),
         )
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return "another process on this host"
     return holder.words

@@ -93,7 +93,7 @@ def limit_heaps(environment: Mapping[str, str]) -> bool:
         return False
     try:
         mallopt = ctypes.CDLL(None).mallopt
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return False
     accepted = [mallopt(_M_ARENA_MAX, 1), mallopt(_M_MMAP_THRESHOLD, LARGE_BYTES)]
     return all(accepted)

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import logging
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    Report: TypeAlias = Callable[[str, str], None]
+    type Report = Callable[[str, str], None]
 
 _LIBRARIES = ("aiohttp", "asyncio")
 

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-T = TypeVar("T")
 
 
 class Memo:
@@ -26,12 +24,12 @@ class Memo:
         found = self._values.get(name)
         return found[1] if found is not None and found[0] == inputs else None
 
-    def keep(self, name: str, value: T, inputs: object = None) -> T:
+    def keep[T](self, name: str, value: T, inputs: object = None) -> T:
         """Store a value, and return it."""
         self._values[name] = (inputs, value)
         return value
 
-    def get(self, name: str, compute: Callable[[], T], inputs: object = None) -> T:
+    def get[T](self, name: str, compute: Callable[[], T], inputs: object = None) -> T:
         """Return the stored value, or compute and store it."""
         found: T | None = self.find(name, inputs)
         return self.keep(name, compute(), inputs) if found is None else found

@@ -1,7 +1,6 @@
 """Runs the programs of the operator, for hooks and metrics, a limited number at a time.
 
-The process is polled. asyncio's subprocesses need a thread each in Python 3.11, and wait for children that keep the
-output open.
+The process is polled. asyncio's subprocesses wait for children that keep the output open.
 """
 
 from __future__ import annotations

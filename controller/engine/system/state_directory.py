@@ -111,7 +111,7 @@ def trail_of(path: Path) -> Path | None:
         elsewhere = json.loads((path / LOCK).read_bytes()).get("audit")
     except FileNotFoundError:
         return default if default.exists() else None
-    except (OSError, ValueError, AttributeError):
+    except OSError, ValueError, AttributeError:
         # The disk was full when the file was written.
         return default
     return Path(elsewhere) if isinstance(elsewhere, str) else default
@@ -129,7 +129,7 @@ def running_daemon(path: Path, *, only_plain: bool = False) -> tuple[str, ...] |
                 lock_file(stream.fileno(), shared=True)
             except BlockingIOError:
                 return tuple(map(str, json.loads(json.load(stream).get(name, "[]"))))
-    except (OSError, ValueError, AttributeError, TypeError):
+    except OSError, ValueError, AttributeError, TypeError:
         pass
     return None
 

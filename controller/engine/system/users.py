@@ -19,7 +19,7 @@ def name_of_user(uid: int) -> str:
     """Return the name of a user, or the number if it has none, as in many containers."""
     try:
         return pwd.getpwuid(uid).pw_name
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return str(uid)
 
 
@@ -43,6 +43,6 @@ def _login() -> str:
     """Return the user who has logged in; empty for a service."""
     try:
         uid = int(_LOGIN.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     return "" if uid == _NO_LOGIN else name_of_user(uid)

@@ -51,7 +51,7 @@ class PriceReader:
         except json.JSONDecodeError as error:
             where = f"line {error.lineno}, column {error.colno}"
             raise PriceFileError(f"it is not JSON, or was cut off ({where})") from None
-        except (RecursionError, ValueError):
+        except RecursionError, ValueError:
             raise PriceFileError("it is not a response of the Retail Prices API") from None
 
     def prices(self, source: str, saved_at: datetime) -> Prices:

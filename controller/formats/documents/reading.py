@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 from pydantic.alias_generators import to_camel
@@ -52,10 +52,7 @@ class Shape(BaseModel):
     )
 
 
-ShapeT = TypeVar("ShapeT", bound=Shape)
-
-
-def read_shape(text: str, source: str, shape: type[ShapeT], kind: str) -> ShapeT:
+def read_shape[ShapeT: Shape](text: str, source: str, shape: type[ShapeT], kind: str) -> ShapeT:
     """Parse one document. ``kind`` is its type for messages, such as ``an observation document``.
 
     Raises ``DocumentError`` for invalid JSON, for another major version, and for all values of a wrong type at once.

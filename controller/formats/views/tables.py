@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.formats.views.age import UNKNOWN, age, last_seen
 from controller.formats.views.phrases import NONE, lock_word, place_word, state_word
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from providers.base import Json
 
-Item: TypeAlias = "dict[str, Json]"
+type Item = dict[str, Json]
 
 KINDS = ("fleets", "instances", "events")
 API_VERSION = "evenkeel/v1alpha1"

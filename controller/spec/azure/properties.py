@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from providers.base import Json
 
-Properties: TypeAlias = "dict[str, Json]"
+type Properties = dict[str, Json]
 
 
 def omit_empty(**properties: Json) -> Properties:

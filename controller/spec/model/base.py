@@ -2,8 +2,8 @@
 
 import re
 import unicodedata
-from collections.abc import Callable
-from typing import Annotated, TypeAlias, TypeVar
+from typing import Annotated, TypeVar
+lazy from collections.abc import Callable
 
 from pydantic import (
     AfterValidator,
@@ -23,15 +23,16 @@ from controller.spec.yaml.text import character_name
 from providers.companions import RULES, VAULTS, is_id_of
 from providers.limits import RESERVED_USER_NAMES
 
+# A `type` statement would give these lists definitions of their own in the JSON Schema.
 T = TypeVar("T")
 
-ListOf: TypeAlias = Annotated[tuple[T, ...], Field(strict=False)]
+ListOf = Annotated[tuple[T, ...], Field(strict=False)]
 """A YAML list. Strict mode is off for the list itself, because YAML has no tuples."""
 
-NonEmptyListOf: TypeAlias = Annotated[tuple[T, ...], Field(strict=False, min_length=1)]
+NonEmptyListOf = Annotated[tuple[T, ...], Field(strict=False, min_length=1)]
 """A YAML list with at least one entry."""
 
-AnyValue: TypeAlias = SkipValidation[JsonValue]
+AnyValue = SkipValidation[JsonValue]
 """A value that is passed to Azure. It is not checked, because the YAML of a spec has only JSON values."""
 
 

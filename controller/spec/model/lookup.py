@@ -1,13 +1,13 @@
 """Names and locations of all fields, used for suggestions in diagnostics."""
 
-from collections.abc import Iterator
 from functools import cache
 from typing import get_args
+lazy from collections.abc import Iterator
 
 from controller.spec.model.base import SpecModel, field_aliases
 from controller.spec.model.capacity import SizeRequirements
 from controller.spec.model.fleet import FleetDocument
-from controller.spec.yaml.nodes import Path
+lazy from controller.spec.yaml.nodes import Path
 
 SYNONYMS = {
     "capacity": "replicas",

@@ -167,7 +167,7 @@ def _is_zone(name: str) -> bool:
         return False
     try:
         time_zone(name)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         return False
     return True
 

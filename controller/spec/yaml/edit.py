@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import yaml
 
@@ -19,7 +19,7 @@ from providers.encodings import encoding_of
 if TYPE_CHECKING:
     from controller.spec.yaml.nodes import Path
 
-Value: TypeAlias = bool | int | str | None
+type Value = bool | int | str | None
 """The new value; None removes the field."""
 
 _LINE_START = re.compile("(?:^|\r\n|\r|\n)\ufeff*")

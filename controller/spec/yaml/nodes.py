@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from controller.spec.diagnostic import Span
     from providers.base import Json
 
-Path: TypeAlias = tuple[str | int, ...]
+type Path = tuple[str | int, ...]
 """Path from the root of a document to a value: keys, and list indexes from 0."""
 
 
@@ -42,7 +42,7 @@ class MappingNode:
     keys: dict[str, Span] = field(default_factory=dict)
 
 
-Node: TypeAlias = ScalarNode | SequenceNode | MappingNode
+Node = ScalarNode | SequenceNode | MappingNode
 
 
 def to_python(node: Node) -> Json:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from controller.spec.diagnostic import WHOLE_FILE, Diagnostic, Severity, Span
 from controller.spec.yaml.escaped_secrets import find_escaped_secrets
@@ -29,7 +29,7 @@ class FileRefusedError(Exception):
     """A referenced file must not be read. The message completes a sentence that starts with the file name."""
 
 
-ReadFile: TypeAlias = Callable[[SourceFile, str], bytes]
+type ReadFile = Callable[[SourceFile, str], bytes]
 
 
 @dataclass(frozen=True, slots=True)

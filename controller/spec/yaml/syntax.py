@@ -383,6 +383,9 @@ def explain(error: yaml.YAMLError, text: str) -> Problem:
     while line > 1 and (line > len(lines) or not lines[line - 1].strip()):
         line -= 1
         column = len(lines[line - 1].rstrip()) + 1 if line <= len(lines) else 1
+    # libyaml reads ahead, so it can reach its own limit before it has returned the events that exceed ours.
+    if error.problem == "exceeded maximum nesting depth":
+        return _too_deep(Span(line, column, column + 1))
     parser_message = " ".join(part for part in (error.problem, error.context) if part)
     on_line = lines[line - 1] if line <= len(lines) else ""
     return Problem(

@@ -76,7 +76,7 @@ def fault_of(answer: Answer) -> Fault:
     """The error in an answer."""
     try:
         document = msgspec.json.decode(answer.body) if answer.body else None
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         # A gateway may answer with HTML, which contains no useful message.
         return Fault(answer.status, (ErrorLevel("", ""),))
     return Fault(answer.status, tuple(_levels(document, 0)))

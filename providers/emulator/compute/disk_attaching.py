@@ -24,13 +24,12 @@ from providers.simulated.world.resources import detached_disks, is_disk
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from typing import TypeAlias
 
     from providers.base import ScaleSetRef
     from providers.emulator.http.emulator import Emulator
     from providers.simulated.world.records import InstanceRecord
 
-    Entry: TypeAlias = Mapping[str, object]
+    type Entry = Mapping[str, object]
     """The ``osDisk`` of a VM, or one of its ``dataDisks``."""
 
 

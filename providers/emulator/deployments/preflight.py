@@ -19,13 +19,12 @@ from providers.sizes import size_facts
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
-    from typing import TypeAlias
 
     from providers.base import SizeFacts
     from providers.emulator.deployments.template_resources import TemplateResource
     from providers.emulator.http.emulator import Emulator
 
-    Planned: TypeAlias = tuple[TemplateResource, Mapping[str, object]]
+    type Planned = tuple[TemplateResource, Mapping[str, object]]
 
 _VM = "microsoft.compute/virtualmachines"
 _SET = "microsoft.compute/virtualmachinescalesets"

@@ -278,7 +278,7 @@ def _resource(
         raise NotYetKnownError
     try:
         wanted = _identified(entry, scope, parent, symbol)
-    except (ArmError, TemplateError):
+    except ArmError, TemplateError:
         if condition:
             raise
         # The name of a resource that is not deployed often comes from an empty parameter.

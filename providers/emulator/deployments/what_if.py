@@ -87,7 +87,7 @@ def _change(sender: Sender, wanted: TemplateResource, body: Mapping[str, Any]) -
     if found is None:
         return {"resourceId": wanted.id, "changeType": "Create", "after": after}
     # A PUT replaces all tags. Children and extensions have no location of their own.
-    compared = {"tags": {}} | {
+    compared: dict[str, Any] = {"tags": {}} | {
         name: one for name, one in body.items() if name in found or name != "location"
     }
     delta = list(_differences("", found, compared))

@@ -16,12 +16,11 @@ from providers.emulator.http.messages import Reply
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
-    from typing import TypeAlias
 
     from providers.emulator.http.emulator import Emulator
     from providers.emulator.http.messages import Request
 
-    Row: TypeAlias = tuple[str, Callable[[], object]]
+    type Row = tuple[str, Callable[[], object]]
     """The key of a row, and the function that creates it."""
 
 _TOKEN = re.compile(r"[0-9a-f-]{36}!(?P<empty>\d+)!(?P<after>.*)", re.DOTALL)

@@ -7,7 +7,7 @@ ARM, case is ignored and double slashes count as one.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from providers.emulator.http.errors import ArmError
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from providers.emulator.http.messages import Reply, Request
     from providers.simulated.world.scenario import Call
 
-    Handler: TypeAlias = Callable[[Emulator, Request], Reply]
+    type Handler = Callable[[Emulator, Request], Reply]
 
 _SCOPE = "{+scope}"
 _ANY = "/"

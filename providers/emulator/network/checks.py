@@ -22,11 +22,10 @@ from providers.emulator.network.security_rules import check_security_group
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from ipaddress import IPv4Network, IPv6Network
-    from typing import TypeAlias
 
     from providers.emulator.http.emulator import Emulator
 
-    Document: TypeAlias = Mapping[str, object]
+    type Document = Mapping[str, object]
 
 _LABEL = "^[a-z][a-z0-9-]{1,61}[a-z0-9]$"
 _LONGEST_IPV4_PREFIX = 29

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING
 
 from providers.emulator.resources.kql_columns import (
@@ -181,10 +182,11 @@ class Expressions:
         return found
 
     def _call(self, name: str) -> Column:
-        functions = FUNCTIONS | {
+        with_time: dict[str, tuple[int, int, Callable[..., object]]] = {
             "now": (0, 0, lambda: self._now),
-            "ago": (1, 1, lambda span: ARITHMETIC["-"](self._now, span)),
+            "ago": (1, 1, partial(ARITHMETIC["-"], self._now)),
         }
+        functions = FUNCTIONS | with_time
         if name not in functions:
             raise QueryError(f"the function '{name}' is not supported")
         (least, most, function), given = functions[name], self._arguments()

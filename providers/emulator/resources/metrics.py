@@ -76,7 +76,7 @@ def _timespan(query: Mapping[str, str], now: datetime) -> tuple[datetime, dateti
     try:
         times = [datetime.fromisoformat(one) for one in text.split("/")]
         start, end = (one.replace(tzinfo=one.tzinfo or UTC).astimezone(UTC) for one in times)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise _bad_request(f"Detected invalid time interval input: {text}.") from None
     if not timedelta(0) < end - start <= _LONGEST:
         raise _bad_request(f"The time interval {text} must be positive and at most 31 days long.")

@@ -191,7 +191,7 @@ def _created(emulator: Emulator, request: Request, body: Mapping[str, object]) -
     try:
         if wanted.model.profile:
             check_growth(emulator, record, wanted.model, wanted.model.capacity)
-    except (ProviderError, ArmError):
+    except ProviderError, ArmError:
         # Azure checks the VMs before it creates the scale set, so nothing is created.
         del emulator.world.sets[record.key]
         raise

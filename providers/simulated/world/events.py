@@ -6,7 +6,7 @@ An event that has no target yet (no scale set to join, no instance to edit) is t
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from providers.base import InstanceRequest, Priority, ProvisioningState
 from providers.documents import mapping_in
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from providers.simulated.world.scenario import Scenario
     from providers.simulated.world.world import World
 
-Event: TypeAlias = Eviction | ForeignInstance | ForeignEdit
+Event = Eviction | ForeignInstance | ForeignEdit
 
 
 def planned(scenario: Scenario) -> tuple[Event, ...]:

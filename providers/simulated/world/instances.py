@@ -34,7 +34,6 @@ from providers.sizes import size_facts
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from datetime import datetime
-    from typing import TypeAlias
 
     from providers.base import InstanceRequest, ScaleSetRef, SizeFacts
     from providers.documents import Places
@@ -43,9 +42,9 @@ if TYPE_CHECKING:
     from providers.simulated.world.rng import SeededRng
     from providers.simulated.world.scenario import Scenario
 
-    _Facts: TypeAlias = tuple[str, Priority, Phase, int | None, str | None]
+    type _Facts = tuple[str, Priority, Phase, int | None, str | None]
     """What a VM adds to its document: size, priority, phase, fault domain and eviction policy."""
-    _Patterns: TypeAlias = dict[tuple[int, int, _Facts], tuple[dict[str, object], Places, bool]]
+    type _Patterns = dict[tuple[int, int, _Facts], tuple[dict[str, object], Places, bool]]
     """The shown pattern, its places, and whether it attaches anything; by stored pattern, scale set and facts."""
 
 # Azure never returns these, so they are not stored.

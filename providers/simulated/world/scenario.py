@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import field, replace
 from enum import StrEnum
 from math import inf
-from typing import Annotated, Any, TypeAlias
+from typing import Annotated, Any
 
 from pydantic import Field
 from pydantic.dataclasses import dataclass
@@ -437,7 +437,7 @@ class Scenario:
     failed_patches: tuple[PatchFault, ...] = ()
 
 
-Addition: TypeAlias = (
+Addition = (
     BadTemplate | HealthFault | Maintenance | ImageChange | PoolFault | RefusedChange | ZoneOutage
 )
 """The parts of a scenario that have no state, so that they can be added to a running region."""

@@ -15,12 +15,11 @@ from providers.simulated.world.quota import Usage
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
-    from typing import TypeAlias
 
     from providers.base import ScaleSetRef
     from providers.simulated.world.records import InstanceRecord
 
-    IdsOf: TypeAlias = Callable[[InstanceRecord], Iterable[str]]
+    type IdsOf = Callable[[InstanceRecord], Iterable[str]]
     """Returns ARM ids that are related to a VM. They may depend on its ``document`` and its ``resources``."""
 
 _LAST_LETTER = chr(0x10FFFF)

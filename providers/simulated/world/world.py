@@ -25,7 +25,6 @@ from providers.simulated.world.vm_index import VmIndex
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from typing import TypeAlias
 
     from providers.base import ScaleSetRef
     from providers.simulated.world.clock import VirtualClock
@@ -39,9 +38,7 @@ if TYPE_CHECKING:
     from providers.simulated.world.saved_state import Saved
     from providers.simulated.world.scenario import Scenario
 
-    TransitionListener: TypeAlias = Callable[
-        [str, InstanceRecord | ScaleSetRecord | None, float], None
-    ]
+    type TransitionListener = Callable[[str, InstanceRecord | ScaleSetRecord | None, float], None]
 
 _EVENT = "event:"
 _REMEMBERED_VMS = 1000

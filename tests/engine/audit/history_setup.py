@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.audit.deletions import NO_SIGHTING
 from controller.engine.audit.auditor import Auditor
@@ -26,10 +26,8 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet
     from providers.base import Provider
 
-T = TypeVar("T")
 
-
-async def _run_now(call: Callable[[], T], /) -> T:
+async def _run_now[T](call: Callable[[], T], /) -> T:
     return call()
 
 
@@ -43,7 +41,7 @@ class ShortLists(Middleware):
 
     hidden: str
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         found = await call_next()
         if call is Call.LIST and isinstance(found, ScaleSetSnapshot):
             kept = tuple(one for one in found.instances if one.name != self.hidden)

@@ -7,7 +7,7 @@ import json
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -42,8 +42,6 @@ from tests.harness.builders import NOW, REF
 from tests.harness.crash import CrashingProvider
 from tests.providers.region_setup import POOL
 
-T = TypeVar("T")
-
 CONTEXT = AuditContext(key=REF.id.lower(), fleet="web", actor="a test")
 
 
@@ -65,7 +63,7 @@ class ReadingProvider(CrashingProvider):
     path: Path = field(default_factory=Path)
     seen: list[list[str]] = field(default_factory=list)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Read the trail, then send the change."""
         if change.call in {Call.CREATE, Call.DELETE}:
             self._read_intents(*change.names)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from datetime import timedelta
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from providers.middleware import Change
     from tests.web.replica_setup import Cluster, Replica
 
-T = TypeVar("T")
 
 A_WHILE = 240
 
@@ -75,7 +74,7 @@ def test_crash_with_the_request(tmp_path: Path) -> None:
     sent, end = asyncio.Event(), asyncio.Event()
 
     class EndsWithDeletion(RecordingProvider):
-        async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
             result = await super().on_change(change, call_next)
             if change.call is Call.DELETE:
                 sent.set()
@@ -168,7 +167,9 @@ def test_hanging_history_delays_a_pass_once(tmp_path: Path) -> None:
                 await super().write_document(name, content)
 
         class Timed(RecordingProvider):
-            async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+            async def on_change[T](
+                self, change: Change, call_next: Callable[[], Awaitable[T]]
+            ) -> T:
                 if change.call is Call.OPERATE:
                     sent.append(cluster.host.elapsed)
                 return await super().on_change(change, call_next)

@@ -7,7 +7,7 @@ import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.acceptance.accepted_specs import (
     AcceptedSpec,
@@ -38,8 +38,7 @@ if TYPE_CHECKING:
     from providers.base import OrphanQuery, Provider, ScaleSetRef, ScaleSetSnapshot
     from providers.middleware import Call, Change
 
-T = TypeVar("T")
-Script = Callable[["DaemonSetup"], Awaitable[T]]
+type Script[T] = Callable[[DaemonSetup], Awaitable[T]]
 
 
 def fleet_named(name: str, replicas: int = 3, **over: object) -> Fleet:
@@ -80,11 +79,11 @@ class RecordingProvider(Middleware):
             self.lists.append((self.clock.elapsed, ref.name))
         return await super().observe(ref, names, leftovers)
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         self.calls[call] += 1
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         self.writes.append((self.clock.elapsed, change.ref.name, change.call))
         return await call_next()
 
@@ -178,7 +177,7 @@ class DaemonSetup:
         )
 
 
-def run_daemon(
+def run_daemon[T](
     script: Script[T], provider: SimulatedProvider | None = None, **more: object
 ) -> tuple[DaemonSetup, T]:
     """Run a daemon in virtual time together with a script, and stop it when the script has ended."""

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.engine.daemon.service import Service, ServiceSettings
 from controller.engine.lease.fleet_lease import NoLease
@@ -44,8 +44,7 @@ if TYPE_CHECKING:
     from controller.engine.system.state_directory import StateDirectory
     from providers.simulated.provider import SimulatedProvider
 
-T = TypeVar("T")
-Script = Callable[["ServiceSetup"], Awaitable[T]]
+type Script[T] = Callable[[ServiceSetup], Awaitable[T]]
 _FREE_BYTES = 1 << 40
 
 
@@ -124,7 +123,7 @@ class DatedProvider(Middleware):
 
     clock: Clock
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         found = await super().on_read(call, call_next)
         if isinstance(found, ScaleSetSnapshot):
             return replace(found, observed_at=self.clock.now)
@@ -141,7 +140,7 @@ class IdleWatcher:
         await asyncio.Event().wait()
 
 
-async def _run_now(call: Callable[[], T], /) -> T:
+async def _run_now[T](call: Callable[[], T], /) -> T:
     return call()
 
 
@@ -190,7 +189,7 @@ class ServiceSetup:
         return self.host.elapsed - started
 
 
-def run_service(
+def run_service[T](
     directory: Path, script: Script[T], speed: float = 1.0, kind: SourceKind = "plain", **more: Any
 ) -> tuple[ServiceSetup, T]:
     """Run a service over ``directory/specs`` together with a script. The region is ``speed`` times as fast."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-T = TypeVar("T")
 
 OLD, NEW = (
     Controller("old", "old-host", is_lasting=True),
@@ -300,7 +299,7 @@ def test_record_after_a_scale_in(mode: DeletionMode, has_ended: bool, is_kept: b
 class SlowUpdates(RecordingProvider):
     """Each change takes four seconds."""
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         await self.clock.sleep(4)
         return await super().on_change(change, call_next)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.model.observed import Memory
 from controller.engine.daemon.worker import PASS_SECONDS
@@ -19,8 +19,6 @@ from tests.engine.daemon.daemon_setup import (
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-T = TypeVar("T")
-
 
 @dataclass(eq=False)
 class HangingProvider(RecordingProvider):
@@ -28,12 +26,12 @@ class HangingProvider(RecordingProvider):
 
     hanging_call: middleware.Call | None = None
 
-    async def on_read(self, call: middleware.Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: middleware.Call, call_next: Callable[[], Awaitable[T]]) -> T:
         if call is self.hanging_call:
             await self.clock.sleep(10 * PASS_SECONDS)
         return await super().on_read(call, call_next)
 
-    async def on_change(
+    async def on_change[T](
         self, change: middleware.Change, call_next: Callable[[], Awaitable[T]]
     ) -> T:
         if change.call is self.hanging_call:

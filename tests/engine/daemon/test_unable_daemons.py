@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from itertools import groupby
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-T = TypeVar("T")
 FULL = "the state directory cannot be written"
 KEY = fleet_named("web").ref.id.lower()
 
@@ -51,7 +50,7 @@ class Network(RecordingProvider):
 
     is_cut = False
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         if self.is_cut:
             raise Transient("ConnectionFailed", "no route to the host")
         return await super().on_read(call, call_next)
@@ -190,7 +189,7 @@ def test_dry_run_is_not_reconciling() -> None:
 class SlowNetwork(Network):
     """Each read takes ten seconds."""
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         await self.clock.sleep(10)
         return await super().on_read(call, call_next)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import Counter
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -22,12 +22,11 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-T = TypeVar("T")
 
 CHANGE, FOLLOW_UP, RESYNC = Urgency.CHANGE, Urgency.FOLLOW_UP, Urgency.RESYNC
 
 
-def run(story: Coroutine[Any, Any, T]) -> T:
+def run[T](story: Coroutine[Any, Any, T]) -> T:
     """Run a story in virtual time."""
     return run_in_time_of(VirtualClock(NOW), story)
 

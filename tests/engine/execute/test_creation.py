@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -53,8 +53,6 @@ if TYPE_CHECKING:
     from controller.engine.execute.steps import Execution
 
 pytestmark = pytest.mark.slow
-
-T = TypeVar("T")
 
 
 def test_creation_without_answer_is_observed() -> None:
@@ -241,7 +239,7 @@ def test_other_conflicts_are_refusals() -> None:
     """A creation that is refused with 409 because of another operation is reported, and repeated with a delay."""
 
     class BusyGroup(Middleware):
-        async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+        async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
             if change.call is MiddlewareCall.CREATE:
                 raise Conflict("ResourceGroupBeingDeleted", "web-rg is in deprovisioning state")
             return await call_next()

@@ -13,7 +13,7 @@ import os
 import signal
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.cli.handlers.load_specs import read_specs
 from controller.core.model.observed import Memory
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from providers.base import Provider
     from providers.middleware import Change
 
-T = TypeVar("T")
 
 PAUSE_SECONDS = 0.3
 CLOCK = WallClock()
@@ -67,7 +66,7 @@ class RecordingProvider(Middleware):
         self._fleet_lease = fleet_lease
         self._pause_file = pause_file
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         call, names = str(change.call), list(change.names)
         left = self._fleet_lease.seconds_left(key_of(change.ref))
         need = self._fleet_lease.mutation_seconds

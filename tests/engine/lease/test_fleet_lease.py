@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path
 from subprocess import PIPE, Popen
-from typing import TypeVar
 
 import pytest
 
@@ -35,8 +34,6 @@ from tests.engine.reconcile_setup import (
     web,
 )
 from tests.harness.builders import REF
-
-T = TypeVar("T")
 
 KEY = key_of(REF)
 THIS_PROCESS = Holder("us", "here", os.getpid(), "test", "2026-11-21T12:00:00Z")
@@ -112,7 +109,7 @@ def test_reads_need_no_lease() -> None:
 class SilentProvider(Middleware):
     """A provider that never answers a change."""
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         del change
         await asyncio.Event().wait()
         return await call_next()
@@ -135,7 +132,7 @@ class PausingProvider(Middleware):
         self._clock = provider.region.clock
         self._seconds = seconds
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         found = await call_next()
         if call is Call.NAMED:
             await self._clock.sleep(self._seconds)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import signal
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 from click.testing import CliRunner
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from tests.engine.lease.stopped_processes import LeaseSetup, Result
 from tests.harness.fakes.azurite import Azurite
 
-T = TypeVar("T")
-
 pytestmark = pytest.mark.slow
 
 SECONDS = 15
@@ -42,7 +40,7 @@ HARMLESS = {("DELETE", 204), ("POST", 202), ("PUT", 409), ("PUT", 412), ("PATCH"
 """Late requests that change nothing: for deleted VMs, for names that exist, with an old etag."""
 
 
-def in_parallel(folder: Path, names: Sequence[str], story: Callable[[str, Path], T]) -> list[T]:
+def in_parallel[T](folder: Path, names: Sequence[str], story: Callable[[str, Path], T]) -> list[T]:
     """Run a story for each name at the same time, because stories mostly wait for leases to expire."""
     folders = [folder / name for name in names]
     for one in folders:

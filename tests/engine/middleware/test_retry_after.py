@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.slow
 
-T = TypeVar("T")
 
 QUARTER = 900.0
 
@@ -85,7 +84,7 @@ class ThrottlingProvider(RecordingProvider):
 
     throttled_at: list[float] = field(default_factory=list)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         self.writes.append((self.clock.elapsed, change.ref.name, change.call))
         if change.call is middleware.Call.CREATE:
             await self.clock.sleep(1)
@@ -135,7 +134,7 @@ def test_failing_fleet_keeps_its_pause() -> None:
 class FailingProvider(RecordingProvider):
     """Answers each read with an error after a second."""
 
-    async def on_read(self, call: middleware.Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: middleware.Call, call_next: Callable[[], Awaitable[T]]) -> T:
         del call, call_next
         await self.clock.sleep(1)
         raise Forbidden("AuthorizationFailed", "the identity may not read this scale set")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.cli.config.config_file import read_config
 from controller.cli.main import cli
@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
     from tests.engine.daemon.service_setup import Script, ServiceSetup
 
-T = TypeVar("T")
 
 CONFIG = """\
 metrics:
@@ -37,7 +36,7 @@ def autoscaled(directory: Path, more: str = "", name: str = "web", **targets: fl
     path.write_text(path.read_text().replace("replicas: 0", block))
 
 
-def run_sampled(
+def run_sampled[T](
     directory: Path, script: Script[T], config: str = CONFIG, **more: Any
 ) -> tuple[ServiceSetup, T]:
     """Run a daemon with the metrics of a config file. It observes idle fleets only every ten minutes."""

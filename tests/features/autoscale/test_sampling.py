@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import pytest
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 
     from tests.engine.daemon.service_setup import ServiceSetup
 
-T = TypeVar("T")
 pytestmark = pytest.mark.slow
 PLAIN = "algorithm: HPA,"
 """Without look-ahead, the count is the demand divided by the target."""
@@ -120,7 +119,7 @@ def test_fleets_with_the_same_name(tmp_path: Path) -> None:
 class SilentMonitor(RecordingProvider):
     """Never answers a question about a metric."""
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         if call is Call.READ_METRIC:
             await asyncio.Event().wait()
         return await super().on_read(call, call_next)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from providers.middleware import Change
     from providers.simulated.region import SimulatedRegion
 
-T = TypeVar("T")
 
 GROUP = f"/subscriptions/{SUBSCRIPTION}/resourceGroups"
 RULE = f"{GROUP}/ops/providers/Microsoft.Insights/dataCollectionRules/vminsights"
@@ -51,7 +50,7 @@ class Crash(BaseException):
 class _Crashing(Middleware):
     left: int = 0
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         del change
         result = await call_next()
         self.left -= 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import cycle
 from math import inf
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.slow
-T = TypeVar("T")
 
 
 class ClosingFleet(Web):
@@ -706,7 +705,7 @@ def test_recovery_just_before_the_hook(recovers: str) -> None:
         return HookResult.PENDING
 
     class RecoversAfterList(Middleware):
-        async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
             answer = await call_next()
             if call is Call.LIST and not web.hooks.called:
                 set_health(web, vm(1), Health.HEALTHY)

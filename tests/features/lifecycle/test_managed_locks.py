@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from providers.middleware import Change
     from tests.cli.command_line import Shell
 
-T = TypeVar("T")
 
 NAME = "evenkeel-protection-web"
 
@@ -53,7 +52,7 @@ class WithoutRole(Middleware):
 
     refused: int = 0
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if isinstance(change.request, LockChange):
             self.refused += 1
             raise Forbidden("AuthorizationFailed", "no locks/write")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -33,7 +33,6 @@ from tests.harness.scaling_fleet import ScalingFleet, autoscale
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-T = TypeVar("T")
 
 pytestmark = pytest.mark.slow
 
@@ -435,7 +434,7 @@ class _HeldBack(Middleware):
 
     creations: list[Callable[[], Awaitable[object]]] = field(default_factory=list)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if change.call is not middleware.Call.CREATE:
             return await call_next()
         self.creations.append(call_next)

@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass, field, replace
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from providers.errors import ProviderError
     from providers.middleware import Change
 
-T = TypeVar("T")
 RESTART = {"id": "restart-1", "do": "Restart", "members": "all"}
 
 
@@ -104,7 +103,7 @@ class FailingOnce(Middleware):
     arrives: bool = False
     has_failed: bool = False
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if self.has_failed or not self.applies(change):
             return await call_next()
         self.has_failed = True
@@ -378,7 +377,7 @@ class Delayed(Middleware):
     meanwhile: Callable[[], Awaitable[object]]
     has_happened: bool = False
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         if change.call is Call.OPERATE and not self.has_happened:
             self.has_happened = True
             await self.meanwhile()
@@ -411,7 +410,7 @@ class SlowReader(Middleware):
 
     meanwhile: Callable[[], Awaitable[object]]
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         found = await call_next()
         if call is Call.LIST:
             await self.meanwhile()
@@ -454,7 +453,7 @@ class _Overtaken(Middleware):
 
     other: Callable[[], Awaitable[PassReport]] | None
 
-    async def on_change(self, _change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, _change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         other, self.other = self.other, None
         if other:
             await other()

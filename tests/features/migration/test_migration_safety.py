@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from controller.engine.pass_report import PassReport
     from providers.middleware import Change
 
-T = TypeVar("T")
 pytestmark = pytest.mark.slow
 
 
@@ -149,12 +148,12 @@ class Failing(Middleware):
     error: Exception
     call: Call = Call.READ_OLD_SET
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         if call is self.call:
             raise self.error
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         return await self.on_read(change.call, call_next)
 
 
@@ -230,7 +229,7 @@ class Crashing(Middleware):
     number: int
     is_sent: bool
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         self.number -= 1
         if self.number != -1:
             return await call_next()

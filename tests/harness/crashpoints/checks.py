@@ -6,7 +6,7 @@ The invariants expect a simulated world. ``StoryChecks`` provides the parts that
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from controller.engine.lease.held_leases import LeaseTimes
 from tests.harness.simulation.audit_evidence import Evidence
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
     from tests.harness.stories.story_setup import Environment
-
-T = TypeVar("T")
 
 
 class StoryChecks:
@@ -96,7 +94,7 @@ class StoryChecks:
         self._checker.sending(process, checked)
         return checked
 
-    async def applying(
+    async def applying[T](
         self, process: Process, checked: CheckedChange, action: Callable[[], Awaitable[T]]
     ) -> T:
         """A change arrives in the region."""

@@ -14,13 +14,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.harness.crashpoints.points import CrashInjector, Kind, Mode, Point
 from tests.harness.crashpoints.stable_paths import opened_in
 from tests.harness.simulation.process import Process, ProcessKilledError
-
-T = TypeVar("T")
 
 Files = dict[str, bytes]
 
@@ -123,7 +121,7 @@ class Disk:
     _what: str = ""
     _open: list[tuple[Point, Files | None]] = field(default_factory=list)
 
-    def run(self, process: Process, what: str, call: Callable[[], T]) -> T:
+    def run[T](self, process: Process, what: str, call: Callable[[], T]) -> T:
         """Call a function of the controller, with a crash point at each system call."""
         if process.dead:
             raise ProcessKilledError(process.reason)

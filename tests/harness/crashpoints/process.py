@@ -13,7 +13,6 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
-from typing import TypeVar
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.engine.audit.recorded_provider import context_of, with_audit
@@ -49,8 +48,6 @@ from tests.harness.crashpoints.traced_calls import (
 from tests.harness.simulation.event_loop import pass_time
 from tests.harness.simulation.process import Process
 from tests.harness.stories.story_setup import Environment
-
-T = TypeVar("T")
 
 AUDIT = "audit.jsonl"
 _STEP_SECONDS = 0.01
@@ -207,5 +204,5 @@ class ControllerProcess:
         context = context_of(fleet, planned, self.process.name)
         return with_audit(provider, self._trail, context, self._trail.now)
 
-    def _files(self, what: str, call: Callable[[], T]) -> T:
+    def _files[T](self, what: str, call: Callable[[], T]) -> T:
         return self.disk.run(self.process, what, call)

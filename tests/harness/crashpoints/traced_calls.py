@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.engine.system.file_locks import HostLocks
 from controller.engine.system.host import Host
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.change import Change as CheckedChange
     from tests.harness.stories.story_setup import Environment
 
-T = TypeVar("T")
 
 _TRANSFER_SECONDS = 0.05
 _FREE_BYTES = 1 << 40
@@ -46,7 +45,7 @@ class RequestTracer:
     process: Process
     injector: CrashInjector
 
-    async def send(
+    async def send[T](
         self,
         kind: Kind,
         action: Callable[[], Awaitable[T]],
@@ -95,11 +94,11 @@ class TracedProvider(Middleware):
         self._checks.observation_received(self._requests.process, ref, names, found, at)
         return found
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Read."""
         return await self._requests.send(Kind("cloud", call), call_next)
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change."""
         checks, process = self._checks, self._requests.process
         checked: list[CheckedChange] = []
@@ -140,7 +139,7 @@ class TracedLeases:
     async def close(self) -> None:
         await self.requests.process.checkpoint()
 
-    async def _send(self, verb: str, action: Callable[[], Awaitable[T]]) -> T:
+    async def _send[T](self, verb: str, action: Callable[[], Awaitable[T]]) -> T:
         return await self.requests.send(Kind("lease", verb), action)
 
 
@@ -170,7 +169,7 @@ class SilentWatcher:
 def host_of(process: Process, disk: Disk) -> Host:
     """Return the host of a process, whose file operations are crash points."""
 
-    async def run_in_thread(call: Callable[[], T], /) -> T:
+    async def run_in_thread[T](call: Callable[[], T], /) -> T:
         await process.checkpoint()
         found = disk.run(process, _what(call), call)
         await process.checkpoint()
@@ -250,6 +249,6 @@ def _no_other_files(_source: SourceFile, _relative: str) -> bytes:
     raise FileRefusedError("there are no other files")
 
 
-def _retrieve_exception(answer: asyncio.Task[T]) -> None:
+def _retrieve_exception[T](answer: asyncio.Task[T]) -> None:
     if not answer.cancelled():
         answer.exception()

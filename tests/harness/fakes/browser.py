@@ -12,7 +12,7 @@ import shutil
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from importlib.resources import files
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from aiohttp import web
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from tests.web.region_clock import SteppedClock
     from tests.web.state_setup import StateSetup
 
-T = TypeVar("T")
 
 _PROGRAMS = ("chromium-headless-shell", "chromium", "chromium-browser")
 """The first has the same engine, but opens pages with less work."""
@@ -78,7 +77,7 @@ class Chromium:
     browser: Browser
     runner: asyncio.Runner
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Await a coroutine that uses the browser."""
         return self.runner.run(work)
 

@@ -45,7 +45,7 @@ class ScriptedHooks:
         results = [self._result(fleet.name, one) for one in calls]
         if calls and self.seconds:
             await self.clock.sleep(self.seconds)
-        return tuple(map(self._answer, calls, results))
+        return tuple(map(self._answer, calls, results, strict=True))
 
     def _result(self, fleet: str, call: HookCall) -> HookResult:
         script = self.scripts.get(call.hook, HookResult.UNDEFINED)

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TypeAlias
 
 from tests.harness.recount.raw_states import RUNNING, ZONES, RawPool, RawState, RawVm
 
-Numbers: TypeAlias = dict[str, object]
+type Numbers = dict[str, object]
 
 _GONE = {"deleting"}
 _NEEDS_PERSON = {"stopped", "deallocated", "half broken", "broken"}

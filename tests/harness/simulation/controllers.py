@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.model.observed import Memory
 from controller.engine.audit.recorded_provider import context_of, with_audit
@@ -45,7 +45,6 @@ from tests.harness.simulation.spec_repository import Commit, MemorySource
 if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
-T = TypeVar("T")
 
 SECOND_TEAM_HOST = "host-of-second-team"
 _COMMANDS_PER_HOUR = 8.0
@@ -301,7 +300,7 @@ class Controllers:
     def _host(self, process: Process, machine: Machine) -> Host:
         world = self._world
 
-        async def run_in_thread(call: Callable[[], T], /) -> T:
+        async def run_in_thread[T](call: Callable[[], T], /) -> T:
             await process.checkpoint()
             world.maybe_kill(process, Fault.CRASH_FILE)
             await pass_time(world.rng.uniform(0.001, 0.02))
@@ -493,7 +492,7 @@ class Controllers:
         if 1 < shown - self._world.now <= clock_skew.TOLERATED.total_seconds():
             self.misdated_until = max(self.misdated_until, shown)
 
-    def _choose(self, several: list[T]) -> T | None:
+    def _choose[T](self, several: list[T]) -> T | None:
         return self._world.rng.choice(several) if several else None
 
 

@@ -18,7 +18,7 @@ from contextvars import Context, copy_context
 from datetime import datetime
 from functools import partial
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, TypeVar, TypeVarTuple
+from typing import TYPE_CHECKING, Any
 
 from providers.simulated.world.clock import VirtualClock
 
@@ -26,9 +26,6 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable, Coroutine, Mapping
 
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 STEPS_WITHOUT_TIME = 100_000
 """Limit of iterations at one time. A pass over a thousand fleets needs some thousand."""
@@ -70,7 +67,7 @@ class _Call(list[Any]):
 def _updates_call_graph(callback: partial[object]) -> bool:
     """Whether this is the callback with which ``gather`` tells debuggers that a list of tasks is no longer awaited.
 
-    Only Python 3.14 has it. It is left out of the random order, so that a seed gives the same run in each version.
+    Python 3.15.0 has it, 3.15.1 does not. It is left out of the random order, so that a seed gives the same run in each version.
     """
     is_of_asyncio = getattr(callback.func, "__module__", None) == asyncio.gather.__module__
     return is_of_asyncio and any(isinstance(argument, list) for argument in callback.args)
@@ -95,7 +92,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         """Virtual seconds since the loop was created."""
         return self.now
 
-    def call_soon(  # type: ignore[override]  # callers of this only cancel
+    def call_soon[*Arguments](  # type: ignore[override]  # callers of this only cancel
         self,
         callback: Callable[[*Arguments], object],
         *args: *Arguments,
@@ -109,7 +106,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         self._calls.append(call)
         return call
 
-    def call_at(  # type: ignore[override]  # as above
+    def call_at[*Arguments](  # type: ignore[override]  # as above
         self,
         when: float,
         callback: Callable[[*Arguments], object],
@@ -123,7 +120,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         heappush(self._timers, (when + _TIE * self._chance(), self._timer_count, call))
         return call
 
-    def call_later(  # type: ignore[override]  # as above
+    def call_later[*Arguments](  # type: ignore[override]  # as above
         self,
         delay: float,
         callback: Callable[[*Arguments], object],
@@ -196,7 +193,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
             context, callback, args = call
             try:
                 context.run(callback, *args)
-            except (SystemExit, KeyboardInterrupt):
+            except SystemExit, KeyboardInterrupt:
                 raise
             except BaseException as error:  # noqa: BLE001 -- the loop outlives every callback
                 words = f"Exception in callback {callback}"
@@ -233,7 +230,7 @@ def _wake(due: asyncio.Future[None]) -> None:
         due.set_result(None)
 
 
-def run(rng: random.Random, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def run[T](rng: random.Random, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run ``work()`` in a new loop, and cancel the tasks that are left.
 
     An exception of a task that was never awaited fails the run.

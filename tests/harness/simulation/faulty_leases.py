@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.engine.lease.held_leases import LeaseTimes
 from providers.errors import OutcomeUnknown, Transient
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
 
-T = TypeVar("T")
 
 _CALL_SECONDS = 4.0
 
@@ -61,7 +60,7 @@ class FaultyLeases:
     async def close(self) -> None:
         await self.process.checkpoint()
 
-    async def _call(self, verb: str, name: str, action: Callable[[], T]) -> T:
+    async def _call[T](self, verb: str, name: str, action: Callable[[], T]) -> T:
         world, rng = self.world, self.world.rng
         await self.process.checkpoint()
         world.maybe_kill(self.process, Fault.CRASH_LEASE)

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.engine.system.clock import Clock
 from providers import clock_skew
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
 
-T = TypeVar("T")
 
 TIMEOUT_SECONDS = 60.0
 """Timeout of a change, the same as in the Azure adapter."""
@@ -69,7 +68,7 @@ class FaultyProvider(Middleware):
         self._world.checker.observation_received(self._process, ref, names, found, at)
         return found
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Make a read other than ``observe``, such as that of the catalog."""
 
         async def read() -> T:
@@ -81,14 +80,14 @@ class FaultyProvider(Middleware):
         _, found = await self._read(call, None, read)
         return found
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Send a change and wait for its response."""
         sent = CheckedChange(
             change.call, change.ref, change.names, etag=change.etag, request=change.request
         )
         return await self._write(sent, call_next)
 
-    def _with_etag(
+    def _with_etag[T](
         self, ref: ScaleSetRef, pool: str, send: Callable[[], Awaitable[T]]
     ) -> Callable[[], Awaitable[T]]:
         """The adapter writes a backend pool with its ETag, so Azure rejects a request that another one has overtaken."""
@@ -106,7 +105,7 @@ class FaultyProvider(Middleware):
 
         return write
 
-    async def _read(
+    async def _read[T](
         self,
         what: str,
         ref: ScaleSetRef | None,
@@ -142,7 +141,7 @@ class FaultyProvider(Middleware):
         await process.checkpoint()
         return at, found
 
-    async def _write(self, change: CheckedChange, action: Callable[[], Awaitable[T]]) -> T:
+    async def _write[T](self, change: CheckedChange, action: Callable[[], Awaitable[T]]) -> T:
         world, process = self._world, self._process
         # The lease has just been checked. A process that is paused here sends the change when it is resumed.
         world.checker.fence_passed(process, change)
@@ -175,7 +174,7 @@ class FaultyProvider(Middleware):
         world.maybe_kill(process, Fault.CRASH_ANSWERED)
         return found
 
-    async def _deliver(
+    async def _deliver[T](
         self, change: CheckedChange, action: Callable[[], Awaitable[T]], answer: asyncio.Future[T]
     ) -> None:
         world, process = self._world, self._process
@@ -266,7 +265,7 @@ class FaultyProvider(Middleware):
         return seen
 
 
-def _set_result(answer: asyncio.Future[T], found: T) -> None:
+def _set_result[T](answer: asyncio.Future[T], found: T) -> None:
     if not answer.done():
         answer.set_result(found)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from controller.core.acceptance.accepted_specs import FreezeReason
 from controller.core.model import tags
@@ -52,7 +52,6 @@ from tests.harness.simulation.spec_text import GUID, SUBNET
 if TYPE_CHECKING:
     from tests.harness.simulation.world import World
 
-T = TypeVar("T")
 Action = Callable[["World"], Awaitable[None]]
 Edit = Callable[[bytes], bytes]
 
@@ -121,7 +120,7 @@ def _scenario_change(**changes: Any) -> Action:
     return action
 
 
-def _seeing(kind: type[T], change: Callable[[T], T]) -> Action:
+def _seeing[T](kind: type[T], change: Callable[[T], T]) -> Action:
     """Change what processes observe, from now on."""
 
     def view(found: Any) -> Any:

@@ -8,7 +8,7 @@ docs/development/testing.md lists the invariants.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from controller.core.model import tags
 from controller.engine.execute.outcome import Verb
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from tests.harness.simulation.process import Process
     from tests.harness.simulation.world import World
 
-T = TypeVar("T")
 
 LARGE_FLEET = 30
 
@@ -202,7 +201,7 @@ class InvariantChecker(GroundTruth):
                 (self.world.now, change, self.allowed(process, change, change.intent.fleet))
             )
 
-    async def applying(
+    async def applying[T](
         self, process: Process, change: Change, action: Callable[[], Awaitable[T]]
     ) -> T:
         """Apply a change to the region, and check the result."""

@@ -12,12 +12,10 @@ from collections.abc import Coroutine
 from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from controller.engine.system.clock import LoopTimer
 from tests.harness.simulation.event_loop import pass_time
-
-T = TypeVar("T")
 
 _ROUNDS = 50
 
@@ -134,11 +132,11 @@ def install_task_factory(loop: asyncio.AbstractEventLoop) -> None:
     """Add each new task to the process that creates it, and number the tasks, so that a seed reproduces their names."""
     count = 0
 
-    def make(
+    def make[T](
         of: asyncio.AbstractEventLoop,
         coroutine: Coroutine[Any, Any, T],
         context: Context | None = None,
-        **_: object,  # the name, since Python 3.13
+        **_: object,  # the name
     ) -> asyncio.Task[T]:
         nonlocal count
         count += 1
@@ -151,7 +149,7 @@ def install_task_factory(loop: asyncio.AbstractEventLoop) -> None:
     loop.set_task_factory(make)  # type: ignore[arg-type]  # typeshed lacks the context
 
 
-def start_task(owner: Process | None, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def start_task[T](owner: Process | None, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     """Start a task that belongs to a process, or (None) to the simulation."""
     context = copy_context()
     context.run(PROCESS.set, owner)

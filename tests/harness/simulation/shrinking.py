@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from controller.engine.system.clock import WallClock
 from controller.spec.values import DeletionMode
@@ -17,7 +17,6 @@ from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.spec_traits import Traits
 from tests.harness.simulation.world import simulate
 
-T = TypeVar("T")
 LIMIT_SECONDS = 60.0
 """Time to shrink one seed: some hundred runs on an idle core."""
 
@@ -147,7 +146,7 @@ def _fewer(faults: dict[Fault, float]) -> Iterator[dict[Fault, float]]:
         yield {name: strength for name, strength in faults.items() if name not in off}
 
 
-def _parts(names: Sequence[T]) -> Iterator[Sequence[T]]:
+def _parts[T](names: Sequence[T]) -> Iterator[Sequence[T]]:
     """Yield all names, then their halves, quarters, and so on to single ones."""
     size = len(names)
     while size:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import random
 from dataclasses import dataclass, fields, replace
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
 
-Block: TypeAlias = "dict[str, Any]"
+type Block = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model.prices import PricedVm, Prices
@@ -81,7 +81,7 @@ if TYPE_CHECKING:
     from controller.spec.values import Fleet, PoolVersion
     from tests.harness.simulation.permanent_errors import Denial
 
-Script: TypeAlias = "Callable[[World], Coroutine[Any, Any, None]]"
+type Script = Callable[[World], Coroutine[Any, Any, None]]
 """Scripted actions in a run, in addition to the random ones."""
 
 START = datetime(2026, 11, 21, 12, 0, tzinfo=UTC)

@@ -6,14 +6,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from providers.base import Instance, OrphanQuery, ScaleSetRef, ScaleSetSnapshot, SingleDelete
 from providers.middleware import Call, Change, Middleware
 from providers.simulated.provider import SimulatedProvider
 from providers.simulated.region import SimulatedRegion
-
-T = TypeVar("T")
 
 
 class Listener(Protocol):
@@ -84,12 +82,12 @@ class RecordingProvider(Middleware):
             return shown
         return replace(shown, instances=self._as_it_was(ref, shown))
 
-    async def on_read(self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
         """Read the catalog. All other reads use ``observe``."""
         await self._notify(call)
         return await call_next()
 
-    async def on_change(self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+    async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
         """Notify the listener before and after a change, also if it fails."""
         # In a transcript, batch deletions and single deletions look the same.
         single = change.call is Call.OPERATE and isinstance(change.request, SingleDelete)

@@ -9,7 +9,6 @@ import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from typing import TypeVar
 
 import pytest
 
@@ -22,7 +21,6 @@ from tests.harness.fakes.fake_arm import FakeClock
 from tests.providers.azure.arm_documents import a_scale_set
 from tests.providers.region_setup import REF, ZONAL, a_request, run
 
-T = TypeVar("T")
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 ACCEPTED = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n"
@@ -67,7 +65,7 @@ async def connected_provider(handler: Handler) -> AsyncIterator[AzureProvider]:
         await server.wait_closed()
 
 
-def call_provider(server: Handler, call: Callable[[AzureProvider], Awaitable[T]]) -> T:
+def call_provider[T](server: Handler, call: Callable[[AzureProvider], Awaitable[T]]) -> T:
     """Make one call of a provider that is connected to this server."""
 
     async def connect() -> T:

@@ -26,6 +26,6 @@ def exists(module: str, name: str) -> bool:
     """Whether a module can be imported and has a name, which may have dots."""
     try:
         reduce(getattr, filter(None, name.split(".")), import_module(module))
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return False
     return True

@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from controller.core import plan
 from controller.core.gate import rules
@@ -24,7 +24,7 @@ INTERNAL_ERROR = "I19"
 _UNFINISHED = frozenset({"I18", "I20", "I37"})
 """Almost any bug can keep a run from ending, so this says little about the check that should find it."""
 
-Patch: TypeAlias = tuple[Any, str, Any]
+type Patch = tuple[Any, str, Any]
 """An object, the name of one of its attributes, and the value that replaces it."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from providers.azure_errors import AllocationFailure, allocation_failure
 from providers.base import InstanceRequest, ProvisioningState
@@ -23,7 +23,7 @@ _FREE_FAILURES = 2
 _RECENT_SECONDS = 300.0
 """A VM that runs and was created this long before a failure may count as a later success, because clocks differ."""
 
-_Offering: TypeAlias = "tuple[object, ...]"
+type _Offering = tuple[object, ...]
 
 
 @dataclass(slots=True)
