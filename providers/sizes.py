@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date
 from functools import cache, lru_cache
-from types import MappingProxyType
 
 from providers.base import SizeFacts
 
@@ -94,7 +93,7 @@ def size_name(name: str) -> str:
 @cache
 def bundled_sizes() -> Mapping[str, SizeFacts]:
     """All sizes of the table, by name in Azure's case."""
-    return MappingProxyType({facts.name: facts for facts in _by_lower_name().values()})
+    return frozendict({facts.name: facts for facts in _by_lower_name().values()})
 
 
 type _Memory = Mapping[int, float]

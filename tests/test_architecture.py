@@ -370,11 +370,11 @@ _WHILE_A_DAEMON_STARTS = {
     "controller.engine.setup.leases",
     "providers.azure.http.pipeline",
 }
-"""Modules whose functions import what the options of a daemon need."""
+"""Modules whose lazy imports are what the options of a daemon need."""
 
 
 def test_daemon_imports_nothing_late() -> None:
-    """What a function of a running daemon imports is preloaded, or belongs to the standard library."""
+    """What a running daemon imports lazily is preloaded, or belongs to the standard library."""
     own = {one.name: one for one in PRODUCT}
     pending = [
         "controller.cli.handlers.run",

@@ -25,10 +25,11 @@ def test_old_modules_are_found() -> None:
         sys.modules.pop(old, None)
         with pytest.warns(DeprecationWarning, match=new):
             found = import_module(old)
-        for name, member in vars(import_module(new)).items():
+        module = import_module(new)
+        for name in list(vars(module)):
             is_elsewhere = f"{old}:{name}" in TABLE or f"{old}.{name}" in TABLE
             if not name.startswith("_") and not is_elsewhere:
-                assert getattr(found, name) is member, f"{old}.{name}"
+                assert getattr(found, name) is getattr(module, name), f"{old}.{name}"
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

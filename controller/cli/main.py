@@ -31,6 +31,7 @@ from controller.cli.output.standard_output import (
     write,
 )
 from controller.formats.redact import redact_text
+lazy from controller.cli.config.apply import configure  # only with a config file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -142,8 +143,6 @@ def cli(context: click.Context, config_file: str | None) -> None:
     """Read the config file before the command reads its options."""
     # Unlike the method of ``Path``, this is no error if the directory is closed to the user, as for a service.
     if config_file is not None or os.path.exists(_SYSTEM_FILE):  # noqa: PTH110
-        from controller.cli.config.apply import configure  # noqa: PLC0415 -- only with a config file
-
         configure(context, config_file)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from controller.importing import terraform_arguments as arguments
@@ -40,7 +39,7 @@ class Exported(NamedTuple):
     kind: str
     name: str
     id: str
-    arguments: Mapping[str, Any] = MappingProxyType({})
+    arguments: Mapping[str, Any] = frozendict()
 
 
 def exported_resources(inventory: Inventory, names: Iterable[str]) -> Iterator[Exported]:

@@ -16,7 +16,7 @@ OWN_PACKAGES = ("controller", "providers", "tests", "benchmarks")
 class Import:
     """One imported name.
 
-    ``at_run_time`` is False below ``if TYPE_CHECKING``, ``at_start`` inside a function.
+    ``at_run_time`` is False below ``if TYPE_CHECKING``, ``at_start`` for a lazy import and inside a function.
     """
 
     module: str
@@ -116,11 +116,14 @@ def _named(file: Path) -> Source:
 def _imports(node: ast.AST, *, run: bool, start: bool) -> Iterator[Import]:
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.Import):
-            yield from (Import(one.name, child.lineno, run, start) for one in child.names)
+            yield from (
+                Import(one.name, child.lineno, run, start and not child.is_lazy)
+                for one in child.names
+            )
         elif isinstance(child, ast.ImportFrom):
             base = "." * child.level + (child.module or "")
             for one in child.names:
-                yield Import(f"{base}.{one.name}", child.lineno, run, start)
+                yield Import(f"{base}.{one.name}", child.lineno, run, start and not child.is_lazy)
         elif isinstance(child, ast.If) and "TYPE_CHECKING" in spelled(child.test):
             yield from _imports(child, run=False, start=start)
         elif not isinstance(

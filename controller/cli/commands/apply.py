@@ -19,6 +19,7 @@ from controller.cli.options.recording import (
 )
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES, CommandError, Exit
+lazy from controller.cli.handlers.apply import ApplyRequest, apply, diff
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -107,8 +108,6 @@ def _apply(
     lease_seconds: int,
     **options: Any,
 ) -> int:
-    from controller.cli.handlers.apply import ApplyRequest, apply
-
     request = ApplyRequest(paths=_in_use(paths), **options)
     leasing = LeaseOptions(lease, lease_seconds, request.recording.state_directory)
     return apply(request, leasing, until_converged=until_converged)
@@ -125,8 +124,6 @@ def _apply(
 def _diff(
     *, files: tuple[str, ...], paths: tuple[str, ...], state_dir: Path, **options: Any
 ) -> int:
-    from controller.cli.handlers.apply import ApplyRequest, diff
-
     request = ApplyRequest(
         files=files or paths,
         paths=_in_use(paths),

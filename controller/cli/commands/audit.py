@@ -13,6 +13,7 @@ from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.trail_options import trail_options
 from controller.cli.output.standard_output import CommandGroup
+lazy from controller.cli.handlers import audit
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -111,8 +112,6 @@ def verify(
     file: Path, *, heads: tuple[tuple[int, str], ...], archived: bool, printer: Printer
 ) -> int:
     """Verify a trail and print the result."""
-    from controller.cli.handlers import audit
-
     return audit.verify(file, heads, printer, archived=archived)
 
 
@@ -127,8 +126,6 @@ def verify(
 @printer_options(["text", "json", "yaml"])
 def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: Printer) -> int:
     """List changes. Problems of the trail are reported on stderr."""
-    from controller.cli.handlers import audit
-
     return audit.show(file, fleet, instance, printer)
 
 
@@ -138,6 +135,4 @@ def show_trail(file: Path, *, fleet: str | None, instance: str | None, printer: 
 @printer_options(["text", "json", "yaml"])
 def show_drift(file: Path, *, fleet: str | None, printer: Printer) -> int:
     """List the recorded drift counts. Problems of the trail are reported on stderr."""
-    from controller.cli.handlers import audit
-
     return audit.show_drift(file, fleet, printer)

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.standard_output import CommandGroup
+lazy from controller.cli.handlers import config
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -60,8 +61,6 @@ def command() -> None:
 @click.pass_context
 def view(context: click.Context, *, origins: bool, printer: Printer) -> int:
     """Print the settings."""
-    from controller.cli.handlers import config
-
     return config.view(context, printer, origins=origins)
 
 
@@ -75,6 +74,4 @@ def view(context: click.Context, *, origins: bool, printer: Printer) -> int:
 @printer_options()
 def test_notification(receiver: str, printer: Printer) -> int:
     """Send a test alert."""
-    from controller.cli.handlers import config
-
     return config.send_test_alert(receiver, printer)

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import Exit
+lazy from controller.cli.simulate.run_demo import run_demo
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -30,6 +31,4 @@ _EPILOG = "Exit codes: 0 success, 1 the fleets did not converge (a bug)."
 @printer_options()
 def command(printer: Printer) -> int:
     """Run the demo."""
-    from controller.cli.simulate.run_demo import run_demo
-
     return Exit.DONE if run_demo(printer) else Exit.ERROR

@@ -20,6 +20,7 @@ from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.describe import describe
 
 _HELP = """Show the details of a fleet: spec, status, conditions, SLA, blocked and
 planned changes, VMs and events. For a VM, the same as explain.
@@ -52,6 +53,4 @@ Examples:
 @printer_options()
 def command(name: str, **options: Any) -> int:
     """Observe one fleet and print its details."""
-    from controller.cli.handlers.describe import describe
-
     return describe(name, **options)

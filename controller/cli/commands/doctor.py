@@ -9,6 +9,7 @@ import click
 from controller.cli.handlers.leases import LEASE_OPTIONS
 from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
+lazy from controller.cli.handlers.doctor import doctor
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -39,6 +40,4 @@ def command(
     paths: tuple[str, ...], *, source: ProviderOptions, lease: str | None, printer: Printer
 ) -> int:
     """Make all checks and print them."""
-    from controller.cli.handlers.doctor import doctor
-
     return doctor(paths, source, lease, printer)

@@ -10,6 +10,7 @@ from controller.cli.options.definitions import DEFAULT_STATE
 from controller.cli.options.durations import Number
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.emulator import serve
 
 DEFAULT_PORT = 8443
 DEFAULT_CERTIFICATES = ".evenkeel/emulator"
@@ -111,6 +112,4 @@ class _Port(click.IntRange):
 )
 def command(**values: object) -> int:
     """Serve until a signal ends the emulator."""
-    from controller.cli.handlers.emulator import serve
-
     return serve(**values)

@@ -12,6 +12,7 @@ from controller.cli.options.definitions import printer_options, source_options, 
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 from controller.engine.system.state_directory import AUDIT_FILE, trail_of
+lazy from controller.cli.handlers.evidence import EvidenceRequest, write_evidence
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -67,8 +68,6 @@ def command(
     printer: Printer,
 ) -> int:
     """Observe once and write the bundle."""
-    from controller.cli.handlers.evidence import EvidenceRequest, write_evidence
-
     trail = audit or trail_of(state_dir or Path(DEFAULT_STATE_DIRECTORY))
     if trail is None and state_dir is not None:
         # The bundle must say that the trail is missing, not that none was asked for.

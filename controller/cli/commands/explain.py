@@ -14,6 +14,11 @@ from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.daemon_describe import explain_at
+lazy from controller.cli.handlers.explain import ExplainRequest, explain
+lazy from controller.cli.handlers.explain_code import explain_code, is_code
+lazy from controller.cli.handlers.explain_field import explain_field
+lazy from controller.cli.handlers.find_vm import find_subject
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -64,23 +69,13 @@ def command(
 ) -> int:
     """Observe one fleet and explain its plan."""
     # A fleet can be called ek0605, too.
-    if re.fullmatch(r"ek[0-9]{4}", subject) and subject not in names_in(paths):
-        from controller.cli.handlers.explain_code import explain_code, is_code
-
-        if server is None or is_code(subject):
-            return explain_code(subject.upper(), printer)
+    may_be_code = re.fullmatch(r"ek[0-9]{4}", subject) and subject not in names_in(paths)
+    if may_be_code and (server is None or is_code(subject)):
+        return explain_code(subject.upper(), printer)
     if (field := _FIELD.fullmatch(subject)) and subject not in names_in(paths):
-        from controller.cli.handlers.explain_field import explain_field
-
         return explain_field(field[1], printer)
     if "/" not in subject:
-        from controller.cli.handlers.find_vm import find_subject
-
         subject = "/".join(filter(None, find_subject(subject, paths, source, server)))
     if server is not None:
-        from controller.cli.handlers.daemon_describe import explain_at
-
         return explain_at(server, subject, printer)
-    from controller.cli.handlers.explain import ExplainRequest, explain
-
     return explain(ExplainRequest(subject, paths, source, printer, trail))

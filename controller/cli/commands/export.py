@@ -10,6 +10,7 @@ from controller.cli.options.definitions import printer_options, source_options, 
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.export import export_fleets
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -49,6 +50,4 @@ def command(
     printer: Printer,
 ) -> int:
     """Read the fleets and print their resources."""
-    from controller.cli.handlers.export import export_fleets
-
     return export_fleets(names, form, paths, source, printer)

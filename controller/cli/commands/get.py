@@ -26,6 +26,10 @@ from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.trail_options import trail_options
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.fetch_items import ViewRequest, with_named_vms
+lazy from controller.cli.handlers.get import get
+lazy from controller.cli.handlers.print_items import PrintOptions
+lazy from controller.cli.handlers.watch_fleets import watch_fleets
 
 if TYPE_CHECKING:
     import pathlib
@@ -150,11 +154,6 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Fetch the items and print them."""
-    from controller.cli.handlers.fetch_items import ViewRequest, with_named_vms
-    from controller.cli.handlers.get import get
-    from controller.cli.handlers.print_items import PrintOptions
-    from controller.cli.handlers.watch_fleets import watch_fleets
-
     if types and kind != "events":
         raise click.UsageError("--types needs the kind events")
     ports = kind == "instances" and (ports or form.word == "wide")

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.images import list_images
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -33,6 +34,4 @@ Examples:
 @printer_options(["text", "json", "yaml"])
 def command(paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer) -> int:
     """Observe once and print the images."""
-    from controller.cli.handlers.images import list_images
-
     return list_images(paths, source, printer)

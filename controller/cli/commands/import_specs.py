@@ -10,6 +10,8 @@ from click.core import ParameterSource
 from controller.cli.options.definitions import printer_options, source_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.import_request import ImportRequest
+lazy from controller.cli.handlers.import_specs import import_sets
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -91,9 +93,6 @@ Examples:
 @printer_options()
 def command(*, source: ProviderOptions, printer: Printer, **options: Any) -> int:
     """Read the scale sets and write their specs."""
-    from controller.cli.handlers.import_request import ImportRequest
-    from controller.cli.handlers.import_specs import import_sets
-
     # The variable is a default for other tools, too. A state names its subscriptions itself.
     origin = click.get_current_context().get_parameter_source("subscription")
     if (

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.definitions import printer_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.init import write_first_spec
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -44,6 +45,4 @@ Examples:
 @printer_options()
 def command(directory: str, *, printer: Printer, **options: Any) -> int:
     """Ask what the options do not say, and write the files."""
-    from controller.cli.handlers.init import write_first_spec
-
     return write_first_spec(directory, options, printer)

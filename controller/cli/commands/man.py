@@ -9,6 +9,7 @@ import click
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES, Exit
 from controller.cli.output.printer import write
+lazy from controller.cli.handlers.man import man_page
 
 _HELP = """Print the manual page evenkeel(1), in the format of man.
 
@@ -25,7 +26,5 @@ Examples:
 @click.pass_context
 def command(context: click.Context) -> int:
     """Generate the page from the commands."""
-    from controller.cli.handlers.man import man_page
-
     write(man_page(context.find_root(), version("evenkeel")))
     return Exit.DONE

@@ -9,6 +9,7 @@ import click
 from controller.cli.options.definitions import printer_options, source_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.observe import observe
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -31,6 +32,4 @@ Examples:
 @printer_options(["text", "json", "yaml"])
 def command(paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer) -> int:
     """Observe once and print the result."""
-    from controller.cli.handlers.observe import observe
-
     return observe(paths, source, printer)

@@ -21,11 +21,11 @@ from controller.cli.options.durations import Seconds
 from controller.cli.options.prices import prices_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import EXIT_CODES
+lazy from controller.cli.handlers.reconcile import ReconcileRequest, reconcile
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from controller.cli.handlers.reconcile import ReconcileRequest
     from controller.cli.options.definitions import ProviderOptions
     from controller.cli.output.printer import Printer
 
@@ -132,8 +132,6 @@ def _command(name: str, text: str, *, only_plans: bool) -> click.Command:
     def run(
         paths: tuple[str, ...], *, source: ProviderOptions, printer: Printer, **modes: Any
     ) -> int:
-        from controller.cli.handlers.reconcile import ReconcileRequest, reconcile
-
         modes |= {"dry_run": True} if only_plans else {}
         request = ReconcileRequest(paths=paths, source=source, printer=printer, **modes)
         _check(request := _applicable(request))

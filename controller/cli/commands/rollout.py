@@ -12,6 +12,9 @@ from controller.cli.options.server import READING_ACTIONS
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
 from controller.engine.actions.table import ACTIONS, ActionName
+lazy from controller.cli.handlers.daemon_describe import history_at, rollout_at
+lazy from controller.cli.handlers.load_specs import load_specs, select_one
+lazy from controller.cli.handlers.rollout_status import show_history, show_rollout
 
 _CHANGES = {name.words[1]: name for name in ACTIONS if name.words[0] == "rollout"}
 _LINES = "\n".join(f"  {word:<10}{ACTIONS[name].summary}" for word, name in _CHANGES.items())
@@ -45,12 +48,7 @@ def _run(action: str, **values: Any) -> int:
         values[key] for key in ("fleet", "server", "source", "printer")
     )
     if server:
-        from controller.cli.handlers.daemon_describe import history_at, rollout_at
-
         return (rollout_at if action == "status" else history_at)(server, name, printer)
-    from controller.cli.handlers.load_specs import load_specs, select_one
-    from controller.cli.handlers.rollout_status import show_history, show_rollout
-
     printer.message(f"evenkeel: {source.sentence}")
     specs = load_specs(values["paths"], printer, values["allowed_groups"], names=(name,))
     show = show_rollout if action == "status" else show_history

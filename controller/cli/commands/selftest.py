@@ -10,6 +10,7 @@ from controller.cli.options.definitions import printer_options, source_options
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.options.web_address import web_address
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.selftest import SelftestRequest, selftest
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -66,6 +67,4 @@ Examples:
 @printer_options(("text", "json", "yaml"))
 def command(*, source: ProviderOptions, printer: Printer, **options: Any) -> int:
     """Run the self-test, or clean up after one."""
-    from controller.cli.handlers.selftest import SelftestRequest, selftest
-
     return selftest(SelftestRequest(**options), source, printer)

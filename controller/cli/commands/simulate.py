@@ -12,6 +12,10 @@ from controller.cli.options.durations import Number
 from controller.cli.options.prices import prices_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.simulate.run_load import LoadRequest, simulate_load
+lazy from controller.cli.simulate.run_rollout import Edit, simulate_rollout
+lazy from controller.cli.simulate.run_simulation import SimulateRequest, simulate
+lazy from controller.cli.simulate.run_zone_loss import simulate_zone_loss
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -167,9 +171,6 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Run the simulation."""
-    from controller.cli.simulate.run_rollout import Edit, simulate_rollout
-    from controller.cli.simulate.run_simulation import SimulateRequest, simulate
-
     if earlier and base:
         raise click.UsageError("--from and --base cannot be combined")
     rollout = bool(rollout or earlier or base or failing)
@@ -184,11 +185,7 @@ def command(  # noqa: PLR0913 -- one for each option
         resync_seconds=_QUIET_RESYNC_SECONDS if is_quiet else resync,
     )
     if lose_zone is not None:
-        from controller.cli.simulate.run_zone_loss import simulate_zone_loss
-
         return simulate_zone_loss(request, lose_zone)
     if load is not None:
-        from controller.cli.simulate.run_load import LoadRequest, simulate_load
-
         return simulate_load(request, LoadRequest(Path(load), rules, startup))
     return simulate_rollout(request, Edit(earlier, base, failing)) if rollout else simulate(request)

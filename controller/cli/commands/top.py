@@ -13,6 +13,8 @@ from controller.cli.options.parsing import read_names, read_selector
 from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.fetch_items import ViewRequest
+lazy from controller.cli.handlers.top import top
 
 if TYPE_CHECKING:
     from controller.cli.output.printer import Printer
@@ -53,7 +55,4 @@ Examples:
 @printer_options()
 def command(*, interval: float | None, printer: Printer, **options: Any) -> int:
     """Show the fleets until the command is interrupted."""
-    from controller.cli.handlers.fetch_items import ViewRequest
-    from controller.cli.handlers.top import top
-
     return top(ViewRequest("fleets", **options), printer, interval)

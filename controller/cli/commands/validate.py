@@ -10,6 +10,7 @@ from controller.cli.options.allowed_groups import allow_group_option
 from controller.cli.options.definitions import printer_options, specs_argument
 from controller.cli.options.strict_command import StrictCommand
 from controller.cli.output.exit_codes import SHORT_EXIT_CODES
+lazy from controller.cli.handlers.validate import validate
 
 FORMATS = ("text", "json", "github", "sarif")
 
@@ -46,6 +47,4 @@ Examples:
 @printer_options()
 def command(paths: tuple[str, ...], **options: Any) -> int:
     """Check the files."""
-    from controller.cli.handlers.validate import validate
-
     return validate(paths, **options)

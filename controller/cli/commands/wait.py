@@ -12,6 +12,8 @@ from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_goal, read_names, read_selector
 from controller.cli.options.server import server_option
 from controller.cli.options.strict_command import StrictCommand
+lazy from controller.cli.handlers.fetch_items import ViewRequest
+lazy from controller.cli.handlers.wait import wait_for_fleets
 
 if TYPE_CHECKING:
     from controller.cli.options.definitions import ProviderOptions
@@ -98,8 +100,5 @@ def command(  # noqa: PLR0913 -- one for each option
     printer: Printer,
 ) -> int:
     """Wait for the condition."""
-    from controller.cli.handlers.fetch_items import ViewRequest
-    from controller.cli.handlers.wait import wait_for_fleets
-
     request = ViewRequest("fleets", names, paths, source, server, selector)
     return wait_for_fleets(request, goal, timeout, printer)

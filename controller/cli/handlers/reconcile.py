@@ -29,6 +29,7 @@ from controller.engine.observe.other_fleets import fleets_of_command
 from controller.engine.reconciler import reconcile_once
 from controller.engine.setup.leases import mutation_seconds, this_controller
 from controller.sources.spec_files import STANDARD_INPUT
+lazy from controller.engine.daemon.pass_log import PassLog  # structlog is slow to import
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -267,8 +268,6 @@ def _log(printer: Printer, reports: Sequence[PassReport]) -> None:
         printer.message(printer.err.wrap(f"evenkeel: note: {words}", "  ", first=""))
     if not printer.verbose and printer.log_format == "console":
         return
-    from controller.engine.daemon.pass_log import PassLog  # noqa: PLC0415 -- structlog is slow to import
-
     log = PassLog(
         "json" if printer.log_format == "json" else "console", details=printer.verbose > 0
     )

@@ -23,6 +23,7 @@ from controller.cli.output.exit_codes import CommandError, Exit
 from controller.cli.output.screen import legible
 from controller.engine.system.clock import WallClock
 from controller.formats.views.tables import name_of, table
+lazy from controller.cli.output.live_view import live_table  # rich is slow to import
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -64,8 +65,6 @@ def top(request: ViewRequest, printer: Printer, interval: float | None) -> int:
 
 
 def _redraw(found: Iterator[Sample], screen: Screen) -> None:
-    from controller.cli.output.live_view import live_table  # noqa: PLC0415 -- rich is slow to import
-
     first = next(found)
     with live_table(screen) as draw:
         draw(frame(first, screen))

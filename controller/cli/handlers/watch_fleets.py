@@ -20,6 +20,7 @@ from controller.cli.output.printer import Printer
 from controller.engine.system.clock import WallClock
 from controller.formats.redact import redact
 from controller.formats.views.phrases import counted
+lazy from controller.cli.output.live_view import live_table  # rich is slow to import
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -86,8 +87,6 @@ def _observations(
 def _redraw(
     kind: str, results: Iterator[ViewResult], printing: PrintOptions, printer: Printer
 ) -> None:
-    from controller.cli.output.live_view import live_table  # noqa: PLC0415 -- rich is slow to import
-
     with live_table(printer.out) as draw:
         for result in results:
             items = in_order(result.items, printing.sort_by)

@@ -38,6 +38,9 @@ from controller.engine.actions.table import (
     Kind,
 )
 from controller.engine.system.users import person_of
+lazy from controller.cli.handlers import remote_actions
+lazy from controller.cli.handlers.fleet import act
+lazy from controller.cli.handlers.local_actions import CommandOptions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -119,9 +122,6 @@ def run_action(action: ActionName, values: dict[str, Any]) -> int:
             raise click.UsageError(
                 "--yes and --owner are for overrides and need --for; an edit is approved with the command `approve`"
             )
-        from controller.cli.handlers.fleet import act  # noqa: PLC0415 -- a handler
-        from controller.cli.handlers.local_actions import CommandOptions  # noqa: PLC0415 -- same
-
         names = ("paths", "source", "printer", "recording", "allowed_groups", "dry_run")
         return act(CommandOptions(**{name: values[name] for name in names}), requests)
     if option := next(filter(is_on_command_line, ("owner", "audit")), None):
@@ -130,8 +130,6 @@ def run_action(action: ActionName, values: dict[str, Any]) -> int:
         )
     if len({one.key for one in requests}) > 1:
         raise click.UsageError("with --server, name the VMs of one fleet")
-    from controller.cli.handlers import remote_actions  # noqa: PLC0415 -- a handler
-
     options = remote_actions.RemoteOptions(
         url=values["server"],
         printer=values["printer"],

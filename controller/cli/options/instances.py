@@ -11,6 +11,7 @@ from controller.cli.options.definitions import provider_options_of
 from controller.cli.options.fleet_names import complete_fleets
 from controller.cli.options.parsing import read_instances
 from controller.cli.output.suggested_command import daemon_in_use
+lazy from controller.cli.handlers.find_vm import with_fleets
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -49,8 +50,6 @@ def instances_argument(function: Callable[..., int]) -> Callable[..., int]:
 
 
 def _with_fleets(vms: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
-    from controller.cli.handlers.find_vm import with_fleets  # noqa: PLC0415 -- a handler
-
     context = click.get_current_context()
     server = context.params["server"] if daemon_in_use(context) else None
     return with_fleets(vms, context.params["paths"], provider_options_of(context.params), server)

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+lazy from controller.engine.spot_notices.attestation import read_authorities
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -91,8 +93,6 @@ def notice_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 def _check(file: Path) -> None:
-    from controller.engine.spot_notices.attestation import read_authorities  # noqa: PLC0415 -- cryptography is slow to import
-
     try:
         read_authorities(file)
     except (OSError, ValueError) as error:

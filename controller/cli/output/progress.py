@@ -27,6 +27,7 @@ from controller.formats.views.age import human_duration
 from controller.formats.views.observed_fleet import ObservedFleet
 from controller.formats.views.phrases import counted
 from controller.spec.values import Action
+lazy from controller.cli.output.live_view import live_view  # rich is slow to import
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -232,7 +233,5 @@ def progress(
     if not screen.live:
         yield LineProgress(fleets, screen, write, started).note
         return
-    from controller.cli.output.live_view import live_view  # noqa: PLC0415 -- rich is slow to import
-
     with live_view(fleets, screen, started) as note:
         yield note

@@ -49,7 +49,7 @@ type ScaleInRule = Callable[[PlanningContext], DeletionGuard | None]
 """Returns the guard of a feature; None if the fleet does not use it."""
 
 _NAME = attrgetter("name")
-_FACTS = object()
+_FACTS = sentinel("_FACTS")
 """The key of ``facts`` among the results of a context with decisions."""
 
 

@@ -10,7 +10,6 @@ import asyncio
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import lru_cache, partial
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Protocol
 
 from controller.core.acceptance.accepted_specs import FreezeReason
@@ -441,7 +440,7 @@ class Daemon:
 def _shares_of(scope: str) -> Mapping[str, int]:
     """Return what the fleets of a subscription and region depend on. The queue asks for each due fleet."""
     # A subscription or a region may not answer, and its passes then take minutes.
-    return MappingProxyType(dict.fromkeys(scope.split("/"), 1) | {scope: 2})
+    return frozendict(dict.fromkeys(scope.split("/"), 1) | {scope: 2})
 
 
 def _is_same(one: AcceptedSpec, other: AcceptedSpec) -> bool:

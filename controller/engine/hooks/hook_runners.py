@@ -18,6 +18,7 @@ from controller.engine.hooks.hook_reply import MAX_OUTPUT_BYTES, Reply, failure
 from controller.engine.system.programs import Capture, place_for, run_program
 from controller.formats.text import whole_seconds
 from providers.moved import forward
+lazy from controller.engine.hooks.hook_request import post  # aiohttp is slow to import
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -90,8 +91,6 @@ class ConfiguredHooks:
     async def _reply(self, hook: HookDefinition, body: bytes) -> Reply:
         if hook.command:
             return await run_command(hook, body, self.environment)
-        from controller.engine.hooks.hook_request import post  # noqa: PLC0415 -- aiohttp is slow to import
-
         return await post(hook, body, self.environment)
 
     def _body(self, fleet: Fleet, call: HookCall) -> bytes:

@@ -24,6 +24,7 @@ from controller.engine.metric_sources.spec_check import has_history, idle_refusa
 from controller.engine.observe.autoscale import decisions_at
 from controller.engine.system.programs import place_for
 from providers.middleware import Middleware
+lazy from controller.engine.metric_sources.prometheus_source import PrometheusSource
 
 if TYPE_CHECKING:
     import random
@@ -114,8 +115,6 @@ def open_source(
         return ExecSource(definition, values, environment)
     if definition.kind is SourceKind.AZURE_MONITOR:
         return azure_source.AzureMonitorSource(definition, values, fleet.ref, provider)
-    from controller.engine.metric_sources.prometheus_source import PrometheusSource  # noqa: PLC0415 -- aiohttp is slow to import
-
     return PrometheusSource(definition, values, environment)
 
 

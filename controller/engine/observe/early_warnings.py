@@ -16,6 +16,7 @@ from controller.core.placement.network_preflight import needs_of
 from controller.engine.hooks.hook_definition import hooks_of
 from providers.base import NetworkQuestion
 from providers.early_warnings import ExpiryReader, ImageFacts
+lazy from controller.engine.observe.certificate_files import expiry
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -120,8 +121,6 @@ class _Check:
             return list(certificate_findings(name, day, self.now.date()))
 
         async def read() -> date | None:
-            from controller.engine.observe.certificate_files import expiry  # noqa: PLC0415 -- cryptography is slow to import
-
             return expiry(path, is_bundle=is_bundle)
 
         key = ("certificate", path, is_bundle)

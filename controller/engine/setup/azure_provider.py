@@ -19,6 +19,12 @@ from providers.azure.http.pipeline import ConnectionOptions, Endpoint, import_sd
 from providers.azure.http.rate_limits import MAX_WAIT_SECONDS, Rates
 from providers.azure.provider import AzureProvider
 from providers.azure.stored_sizes import StoredSizes
+lazy from providers.azure.http.identity import (
+    IdentityError,
+    cloud_of,
+    credential_kind,
+    credential_of,
+)
 
 if TYPE_CHECKING:
     from controller.engine.setup.compose import Settings
@@ -85,13 +91,6 @@ def _endpoint(settings: Settings) -> Endpoint:
     ca_file = None if settings.arm_ca is None else str(settings.arm_ca)
     if settings.arm_url is not None:
         return Endpoint(settings.arm_url.rstrip("/"), ca_file=ca_file)
-    from providers.azure.http.identity import (  # noqa: PLC0415 -- azure-identity is slow to import
-        IdentityError,
-        cloud_of,
-        credential_kind,
-        credential_of,
-    )
-
     environment = settings.environment
     try:
         cloud = cloud_of(environment)

@@ -10,6 +10,8 @@ from controller.engine.pass_report import Verdict
 from controller.engine.services import NO_SERVICES, Services
 from controller.engine.system import event_loop
 from controller.engine.system.clock import WallClock
+lazy from controller.engine.setup.azure_provider import open_azure  # only the chosen provider
+lazy from controller.engine.setup.simulated_provider import open_simulated
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
@@ -122,14 +124,10 @@ def compose(settings: Settings) -> Iterator[Composition]:
     ``CompositionError``.
     """
     if settings.provider == SIMULATED:
-        from controller.engine.setup.simulated_provider import open_simulated  # noqa: PLC0415 -- only the chosen provider
-
         with open_simulated(settings) as composition:
             yield composition
         return
     if settings.provider == AZURE:
-        from controller.engine.setup.azure_provider import open_azure  # noqa: PLC0415 -- only the chosen provider
-
         yield open_azure(settings)
         return
     sentence = f"there is no provider called {settings.provider!r}; choose {SIMULATED} or {AZURE}"

@@ -25,12 +25,18 @@ from controller.formats.text import whole_seconds
 from controller.spec.values import Controller
 from providers.errors import LeaseHeld, Rejected
 from providers.leases import Holder, LeaseAddress, LeaseAddressError
+lazy from providers.azure.http.identity import (
+    IdentityError,
+    cloud_of,
+    credential_kind,
+    credential_of,
+)
+lazy from providers.azure.leases import AzureLeases, LeaseAccess
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
     from controller.engine.lease.fleet_lease import CommandLease, FleetLease
-    from providers.azure.leases import AzureLeases, LeaseAccess
     from providers.leases import DocumentStore, LeaseRecord
 
 
@@ -204,8 +210,6 @@ def _held_leases(settings: LeaseSettings) -> HeldLeases:
 
 
 def _store(settings: LeaseSettings, call_seconds: float) -> AzureLeases:
-    from providers.azure.leases import AzureLeases  # noqa: PLC0415 -- only for leases in Azure
-
     try:
         address = LeaseAddress.parse(settings.lease)
     except LeaseAddressError as error:
@@ -214,14 +218,6 @@ def _store(settings: LeaseSettings, call_seconds: float) -> AzureLeases:
 
 
 def _access(environment: Mapping[str, str]) -> LeaseAccess:
-    from providers.azure.http.identity import (  # noqa: PLC0415 -- azure-identity is slow to import
-        IdentityError,
-        cloud_of,
-        credential_kind,
-        credential_of,
-    )
-    from providers.azure.leases import LeaseAccess  # noqa: PLC0415 -- only for leases in Azure
-
     key = environment.get(STORAGE_KEY)
     if key:
         return LeaseAccess(key=key)

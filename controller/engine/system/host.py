@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from controller.engine.audit.spec_edits import last_edit
 from controller.sources.threads import run_in_thread
+lazy from controller.sources.watch import Watch  # only the daemon needs watchfiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,8 +40,6 @@ def free_bytes(directory: Path) -> int:
 
 
 def _watch(watched: Callable[[], Watched], on_hint: Callable[[], None]) -> FileWatcher:
-    from controller.sources.watch import Watch  # noqa: PLC0415 -- only the daemon needs watchfiles
-
     return Watch(watched, on_hint)
 
 

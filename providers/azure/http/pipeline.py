@@ -19,6 +19,7 @@ from azure.core.pipeline import policies
 from azure.core.pipeline.policies import SansIOHTTPPolicy
 from azure.core.rest import AsyncHttpResponse, HttpRequest
 from azure.mgmt.core.policies import AsyncARMChallengeAuthenticationPolicy
+lazy from azure.mgmt.compute.aio import ComputeManagementClient  # only changes need the SDK
 
 from providers import clock_skew
 from providers.azure.fallbacks import Fallbacks
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from azure.core.credentials_async import AsyncTokenCredential
     from azure.core.pipeline import PipelineRequest, PipelineResponse
     from azure.core.pipeline.transport import AsyncHttpTransport
-    from azure.mgmt.compute.aio import ComputeManagementClient
 
     from providers.azure.http.rate_limits import Clock, Rates
     from providers.azure.http.responses import Answer
@@ -159,8 +159,6 @@ class Connection:
     def compute(self, subscription: str) -> ComputeManagementClient:
         """The SDK's client for a subscription. It is large, so it is imported at the first change."""
         if subscription not in self._clients:
-            from azure.mgmt.compute.aio import ComputeManagementClient  # noqa: PLC0415 -- only changes need the SDK
-
             self._clients[subscription] = ComputeManagementClient(
                 self._credential,
                 subscription,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import lru_cache
-from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from providers.sizes import bundled_sizes
@@ -39,4 +38,4 @@ def _listed(not_offered: tuple[NotOffered, ...], *, has_zones: bool) -> Mapping[
             else replace(facts, unavailable="NotAvailableForSubscription")
         )
     # The result is cached and shared, so it is read-only.
-    return MappingProxyType(listed)
+    return frozendict(listed)
