@@ -234,10 +234,13 @@ def closing_after(
                 serial,
                 stored[serial] or (tag_values.next_minute(context.now) if is_cancelled else None),
             )
-    if drains and drains.keys() - map(key_of, context.observed.owned):
-        # A VM without its tags keeps the record of its drain, and needs this entry too when it gets them back.
+    if stored:
+        # A VM needs its entry when it returns: from a quarantine, or after the loss of its tags, which leaves the record of its drain.
+        has_untagged = drains.keys() - map(key_of, context.observed.owned)
         owned = set(map(number_of, context.observed.owned))
-        yield from (entry for entry in stored.items() if entry[0] not in owned)
+        quarantined = set(map(number_of, context.observed.quarantined))
+        away = stored.keys() - owned if has_untagged else quarantined
+        yield from (entry for entry in stored.items() if entry[0] in away)
 
 
 def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:

@@ -19,6 +19,7 @@ from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import Cure, HealthFault
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import EVEN, TWO_AT_ONCE, TWO_SIZES, Web
+from tests.features.waves.test_quarantine import request_quarantine
 from tests.harness.running_fleet import NETWORK, NEW, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.tangled_fleet import set_health
@@ -755,3 +756,23 @@ def test_smaller_scale_in_keeps_passing_vms(position: int) -> None:
     web.region.make_unhealthy(broken)
     web.until(lambda: set(web.names("delete")) & set(drained))
     assert set(web.names("delete")) - {broken} == {drained[position]}
+
+
+@pytest.mark.parametrize("replicas", [3, 4])
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_closed_vm_returns_from_quarantine(replicas: int, go_on: str) -> None:
+    """After a cancelled quarantine, a fleet sends the same requests whether or not the hook has made the VM's probe fail."""
+
+    def outcome(*, fails_probe: bool) -> object:
+        web = ClosingFleet(fails_probe=fails_probe, repair={"graceMinutes": 1})
+        request_quarantine(web, vm(1), hours=48)
+        web.run(30)
+        web.forget()
+        request_quarantine(web, vm(1))
+        web.edit(replicas=replicas)
+        getattr(web, go_on)(5)
+        early = web.names("delete")
+        getattr(web, go_on)(30)
+        return early, [(request.kind, request.name) for request in web.requests], web.stalled
+
+    assert outcome(fails_probe=True) == outcome(fails_probe=False)
