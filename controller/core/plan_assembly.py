@@ -15,7 +15,7 @@ from controller.core.lifecycle import naming, set_up_record
 from controller.core.model.availability import AVAILABLE, is_being_stopped
 from controller.core.model.disruptions import Stage
 from controller.core.model.fleet_intent import desired_vms
-from controller.core.model.reasons import REPLACEMENTS, Reason
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Reason
 from controller.core.model.steps import (
     Create,
     Install,
@@ -70,7 +70,7 @@ def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None
         counts={pool.name: pool.wanted for pool in context.fleet.pools if not context.fleet.absent},
         observed=context.size,
         steps=tuple(draft.steps),
-        blocked=tuple(draft.blocked),
+        blocked=_once_for_each_vm(draft.blocked),
         approval=approval,
         spread=report,
         notes=notes.compute_notes(context, draft, report, rollouts),
@@ -86,6 +86,12 @@ def finish(context: PlanningContext, draft: PlanDraft, approval: Approval | None
     plan = _with_changes_in_progress(plan, context, draft)
     plan = _with_replacements(plan, context, draft)
     return _with_scale_set_tags(plan, context, draft)
+
+
+def _once_for_each_vm(blocked: Sequence[Blocked]) -> tuple[Blocked, ...]:
+    """Several rules can meet the same obstacle at one VM. Equal entries without a VM each stand for another change."""
+    distinct = {(one if one.instance else place): one for place, one in enumerate(blocked)}
+    return tuple(distinct.values())
 
 
 def _with_changes_in_progress(plan: Plan, context: PlanningContext, draft: PlanDraft) -> Plan:

@@ -316,6 +316,14 @@ def test_fewer_evicted_vms_are_not_held(others: dict[str, Any]) -> None:
     assert not any(isinstance(step, Tag) for step in made.steps)
 
 
+def test_surplus_failed_vm_is_reported_once() -> None:
+    """A held VM that has failed and is surplus counts as one blocked change."""
+    fleet = a_fleet(1, holds=dict.fromkeys(("web-000001", "web-000002"), Hold("ana", "", LATER)))
+    members = [a_member(1), a_member(2, **FAILED)]
+    made = plan(fleet, observed(members), Memory(), NOW)
+    assert [one.instance for one in made.blocked] == ["web-000002"]
+
+
 def test_held_failed_vm_is_kept() -> None:
     """A failed VM with a hold is reported with the end of the hold."""
     fleet = a_fleet(1, holds={"web-000001": Hold("ana", "", LATER)})
