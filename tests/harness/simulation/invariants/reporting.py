@@ -247,6 +247,10 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
     now, failures = observed.observed_at, {Phase.FAILED_CREATE, Phase.HUNG}
     counted = _counted(observed)
     kept = _protected(plan)
+    if not plan.held:
+        # An approval would delete nothing, so the fleet only waits for the end of these holds.
+        ending = (one for one in plan.blocked if one.reason is Prevented.HELD and one.until)
+        kept -= {one.instance for one in ending}
     # A quarantine deletes nothing, so a delete lock does not stop it.
     quarantined = _entering_quarantine(plan, observed)
     kept -= quarantined - {one.instance for one in plan.blocked if "ReadOnly" in one.detail}
