@@ -12,6 +12,7 @@ from controller.core.model.availability import Phase
 from controller.core.model.hooks import HookPhase, HookResult
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.serials import number_of
+from providers.base import Health
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,12 +48,30 @@ def remember(memory: Memory, answers: Sequence[HookAnswer], observed: Observed) 
     # A read by name may have shown a recovery. The next one may already show what a drain hook has done.
     called = {one.call.member for one in answers if one.call.phase is HookPhase.DRAIN}
     running = called - {vm.name for vm in observed.abnormal}
+    running -= silent_in_drain(observed) if running and memory.not_serving_since else set()
     down = tuple(
         (name, phase, since)
         for name, phase, since in memory.not_serving_since
         if name not in running or phase is Phase.RUNNING
     )
     return replace(memory, hook_answers=(*kept, *new), not_serving_since=down)
+
+
+def silent_in_drain(observed: Observed) -> set[str]:
+    """Return the VMs for which drain hooks were called, and that report no health.
+
+    One that was unhealthy before its drain keeps that time. Otherwise its next report would look like the work of a hook.
+    """
+    records = records_by_name(observed)
+    called = {
+        name
+        for name, record in records.items()
+        if record.drained_at and not (record.is_provisional or record.acted_at)
+    }
+    if not (called and read_pace(observed).drain_hooks):
+        return set()
+    no_report = {Health.UNKNOWN, Health.INITIALIZING}
+    return called & {vm.name for vm in observed.owned if vm.instance.health in no_report}
 
 
 def without_absent_voters(memory: Memory, calls: Sequence[HookCall]) -> Memory:

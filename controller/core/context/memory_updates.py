@@ -53,7 +53,10 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
     phases = (
         (vm.name, classify(vm.instance, now)) for vm in observed.abnormal if vm.name not in closed
     )
-    found = sorted((name, phase) for name, phase in phases if phase is not Phase.RUNNING)
+    down = {name: phase for name, phase in phases if phase is not Phase.RUNNING}
+    silent = hook_answers.silent_in_drain(observed) if hooked else ()
+    still_down = {name: Phase.UNHEALTHY for name in silent if (name, Phase.UNHEALTHY) in known}
+    found = sorted((still_down | down).items())
     names = {one.name for one in observed.owned} if memory.tagged or memory.untagged else set()
     # Cancel is not sent while a VM is off, so the time of its hooks begins again.
     off = {one.name for one in observed.abnormal if is_off(one.instance, now)} if records else ()

@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.context.hook_answers import last_answer
+from controller.core.context.hook_answers import last_answer, silent_in_drain
 from controller.core.context.memory_updates import hooks_act_since
 from controller.core.disruption import (
     causes,
@@ -282,8 +282,11 @@ def _down_members(context: PlanningContext) -> Iterator[Member]:
     hooked = hooks_act_since(context.observed)
     # Nothing repairs an adopted VM, but a rollout takes it for a sign of an outage for some time.
     is_rolling = any(rollout.state is State.ROLLING for _, rollout in advance.running(context))
+    silent, pace = silent_in_drain(context.observed), read_pace(context.observed)
     for member in context.by_phase.active:
         is_down = context.availability[member.name].phase in _DOWN or member.name in in_outage
+        if member.name in silent and context.health[member.name] is not Answer.YES:
+            is_down = is_down or pace.down_since(member, context.now) is not None
         is_ignored = member.is_exempt(context.fleet) and not is_rolling
         if not is_down or is_ignored or is_off_on_purpose(context, member):
             continue

@@ -10,7 +10,9 @@ from controller.core import guard
 from controller.core.model.reasons import Reason
 from controller.core.model.steps import Delete, Victim
 from controller.spec.values import Action
+from providers.base import Health
 from tests.harness.running_fleet import NEW, quick, vm
+from tests.harness.tangled_fleet import set_health
 from tests.harness.worker_fleet import WorkerFleet
 
 pytestmark = pytest.mark.slow
@@ -58,6 +60,38 @@ def test_hook_makes_the_probe_fail(work: str) -> None:
     web.new_process()
     web.run(8)
     assert web.sent("delete", "restart") == []
+
+
+@pytest.mark.parametrize(
+    ("report", "has_new_processes"),
+    [
+        (Health.UNKNOWN, False),
+        (Health.UNKNOWN, True),
+        (Health.INITIALIZING, False),
+        (Health.HEALTHY, False),
+    ],
+)
+def test_only_a_recovery_ends_a_failure(report: Health, *, has_new_processes: bool) -> None:
+    """A failure from before the drain is not blamed on the hook, unless the VM has passed its probe in between."""
+    drain = {"hooks": ["runner"], "timeoutMinutes": 240}
+    web = WorkerFleet(replicas=6, repair={"graceMinutes": 10}, drain=drain)
+    web.jobs, web.missing, web.given_up = dict.fromkeys(web.vms, 1), 1, {vm(1)}
+
+    def make_pass(health: Health) -> None:
+        set_health(web, vm(1), health)
+        if has_new_processes:
+            web.new_process()
+        web.one_pass()
+        web.skip(0.5)
+
+    make_pass(Health.UNHEALTHY)
+    web.edit(operations=[{"id": "once", "do": "Restart", "members": [vm(1)]}])
+    while not web.closed:
+        make_pass(Health.UNHEALTHY)
+    for health in (Health.UNHEALTHY, report, Health.UNHEALTHY):
+        make_pass(health)
+    web.run(20)
+    assert web.names("restart")[:1] == ([] if report is Health.HEALTHY else [vm(1)])
 
 
 def test_other_vm_hangs_in_a_rollout() -> None:
