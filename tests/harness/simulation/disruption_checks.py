@@ -153,6 +153,7 @@ class DisruptionChecker(InvariantChecker):
         self.scaled_in_early: set[str] = set()
         self.workers_scaled_in: set[str] = set()
         self.places_given_up: Counter[str] = Counter()
+        self._counts_with_vacancy: dict[str, dict[str, int]] = {}
         self.drains_begun: dict[str, float] = {}
         self.last_disks: dict[tuple[str, str], str] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
@@ -341,7 +342,10 @@ class DisruptionChecker(InvariantChecker):
         has_broken_vms = (self._broke | self._changed_by_others) - self.lost_vms(fleet, now)
         is_reset = name in self.wiped or self.names_reset or seen["deleted as Tombstone"]
         succeeded = {vm.tags.get(tags.REPLACES) for vm in now.members.values()}
-        is_complete = succeeded.isdisjoint(now.disruption_records) and (
+        # The additional VM of finished work leaves a place empty while its zone is full: docs/concepts/placement.md, "Promises".
+        has_empty_place = "=" in now.set_tags.get(tags.VACATED, "")
+        doubled = now.members if has_empty_place else now.disruption_records
+        is_complete = succeeded.isdisjoint(doubled) and (
             len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
         )
         is_complete &= now.members.keys() <= self.began_to_work.keys()
@@ -678,7 +682,10 @@ class DisruptionChecker(InvariantChecker):
             this.written.append(self.moment(ref))
 
     def _note_places_given_up(self, fleet: Fleet, written: Mapping[str, str]) -> None:
-        if self.tags_of(fleet.ref).get(tags.VACATED) in {None, written.get(tags.VACATED)}:
+        # A command can lower the count between two writes.
+        highest = self._counts_with_vacancy.setdefault(fleet.ref.name, {})
+        if tags.VACATED not in self.tags_of(fleet.ref):
+            highest.clear()
             return
         now, name = self.moment(fleet.ref), fleet.ref.name
         after, empty = replace(now, set_tags=written), 0
@@ -689,8 +696,9 @@ class DisruptionChecker(InvariantChecker):
         for pool in fleet.pools:
             counts = (recorded_count(pool, at) for at in (now, after))
             old, new = (pool.replicas if count is None else count for count in counts)
+            highest[pool.name] = max(old, highest.get(pool.name, 0))
             present = sum(pool_of(fleet, vm) is pool for vm in staying)
-            empty += max(0, old - max(new, present))
+            empty += max(0, highest[pool.name] - max(new, present))
         # A write may be repeated.
         self.places_given_up[name] = max(self.places_given_up[name], empty)
 
@@ -750,6 +758,11 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
         part.name: [vm for vm in at.members.values() if pool_of(fleet, vm) is part]
         for part in group
     }
+    for part in group:
+        # VMs with the former name of a pool cannot stay once others have its places.
+        renamed = [vm for vm in vms[part.name] if vm.tags.get(tags.POOL, "") == part.name]
+        if sum(vm.name in at.proven for vm in renamed) >= part.replicas > 0:
+            vms[part.name] = renamed
     present = len(at.members) if fleet.quorum else len(vms[pool.name])
     wanted = sum(min(len(vms[part.name]), part.replicas) for part in group)
     stored = re.findall(r"(\S*)>(\d+)", at.set_tags.get(tags.VACATED, ""))

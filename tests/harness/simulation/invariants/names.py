@@ -35,6 +35,7 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
         (made.names[0], first_name(made.request.tags.get(tags.POOL, ""))) for _, made, _ in sent
     }
     pools_of = Counter(name for name, _ in asked_for)
+    truth.requested_for_two_pools |= {name for name, pools in pools_of.items() if pools > 1}
     peers = truth.peers(change.ref, change.names[0])
     counted = [
         one

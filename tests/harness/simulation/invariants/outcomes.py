@@ -913,7 +913,8 @@ def few_creations(it: Situation, since: float, places: int) -> Iterator[str]:
 def costs_are_within_limit(it: Situation) -> Iterator[str]:
     """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size.
 
-    No VM is deleted for a limit, so a place may stay that people have added, or that existed twice in a move between pools.
+    No VM is deleted for a limit, so a place may stay that people have added, or that existed twice in a move between pools,
+    or whose name was requested for two pools: docs/concepts/leases.md, "Late requests".
     """
     checker, ref = it.world.checker, it.fleet.ref
     highest, cost = (
@@ -922,6 +923,7 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
     )
     places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
     places += len(checker.parted.get(ref.name, ()))
+    places += sum(name.startswith(f"{ref.name}-") for name in checker.requested_for_two_pools)
     # The successor and the substitute of one deleted VM count once, and both stay while another VM does not work.
     members, not_deleted = it.now.members, {None, *it.now.vms}
     broken = members.keys() - it.now.proven
