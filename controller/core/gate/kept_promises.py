@@ -23,6 +23,7 @@ from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.rollout import outage
 from controller.core.rollout.failures import grace_period
 from controller.core.scaling.substitutes import find_doubles
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -45,8 +46,9 @@ def is_broken(context: PlanningContext, member: Member) -> bool:
 class KeptPromises:
     """The VMs that are left, while a scale-in chooses which ones it deletes.
 
-    ``places`` has the pool and domain of the VMs that may stay; ``present`` counts them, and ``working`` those that are known to
-    work. Helpers and VMs in ``scaleIn.remove`` will not stay, and count only among all that are ``left``.
+    ``places`` has the pool and domain of the VMs that may stay; ``present`` counts them, ``working`` those that are known to
+    work, and ``regular`` those that are no Spot VMs. Helpers and VMs in ``scaleIn.remove`` will not stay,
+    and count only among all that are ``left``.
     """
 
     context: PlanningContext
@@ -54,6 +56,7 @@ class KeptPromises:
     places: Mapping[str, tuple[str, str]]
     present: Counts
     working: Counts
+    regular: Counts
     left: Counter[str | None]
 
     def blocker(self, member: Member) -> Blocked | None:
@@ -79,16 +82,23 @@ class KeptPromises:
 
     def lacking(self, survival: Survival) -> int:
         """Count the moves that a promise needs. VMs that a pool is still to get can be created where they help."""
-        return max(0, self.promises.lacking(self.present, survival) - self._uncreated(survival))
+        lacking = self.promises.lacking(self.present, survival, self.regular)
+        return max(0, lacking - self._uncreated(survival))
 
     def _uncreated(self, survival: Survival) -> int:
         pools = self.promises.pools(survival)
         return sum(max(0, pool.count - self.left[pool.name]) for pool in pools)
 
-    def room(self, survival: Survival, pool: Pool, domain: str) -> int:
-        """Count the moves that new VMs of a pool in a domain would make."""
-        filled = self.present + Counter({(pool.name, domain): survival.most})
-        return self.lacking(survival) - replace(self, present=filled).lacking(survival)
+    def room(self, survival: Survival, pool: Pool, *, must_be_regular: bool) -> dict[str, int]:
+        """Count the moves that new VMs of a pool would make in each domain: Regular ones, or those of any priority."""
+
+        def lacking_with(domain: str) -> int:
+            new = Counter({(pool.name, domain): survival.most})
+            regular = self.regular + new if must_be_regular else self.regular
+            return replace(self, present=self.present + new, regular=regular).lacking(survival)
+
+        lacking = self.lacking(survival)
+        return {name: max(0, lacking - lacking_with(name)) for name in self.promises.domains}
 
     def without(self, member: Member) -> KeptPromises:
         """Return the rule after the deletion of a VM."""
@@ -99,6 +109,7 @@ class KeptPromises:
             self,
             present=moved(self.present, pool, domain, None),
             working=moved(self.working, pool, domain if works else None, None),
+            regular=moved(self.regular, pool, domain if _is_regular(member) else None, None),
             left=self.left - Counter((pool, None)),
         )
 
@@ -144,6 +155,7 @@ def for_scale_in_of(
         places,
         present=Counter(places.values()),
         working=Counter(places[name] for name in working if name in places),
+        regular=Counter(places[vm.name] for vm in active if vm.name in places and _is_regular(vm)),
         left=Counter(name for vm in active for name in (_pool_name(context, vm), None)),
     )
 
@@ -180,6 +192,10 @@ def _pool_name(context: PlanningContext, member: Member) -> str:
     return pool.name if pool else member.pool or ""
 
 
+def _is_regular(member: Member) -> bool:
+    return member.instance.priority is Priority.REGULAR
+
+
 def _is_young(context: PlanningContext, member: Member) -> bool:
     """Whether a VM is still left to repair, which counts the vain attempts."""
     created, repair = member.instance.created_at, context.fleet.repair
@@ -188,10 +204,20 @@ def _is_young(context: PlanningContext, member: Member) -> bool:
     return created is None or context.now - created < trial
 
 
+@dataclass(frozen=True, slots=True)
+class Moves:
+    """The ``units`` that a pool gets now for a scale-in, and the ``room`` for them in each domain."""
+
+    pool: Pool
+    units: int
+    room: Mapping[str, int]
+    must_be_regular: bool
+
+
 def moves(
     context: PlanningContext, active: Sequence[Member], shrinking: Pool, created: int
-) -> Iterator[tuple[Pool, int, dict[str, int]]]:
-    """Yield each pool whose new VMs would let a scale-in go on, with how many it gets now and the room in each domain.
+) -> Iterator[Moves]:
+    """Yield the moves of each pool whose new VMs would let a scale-in go on.
 
     There are none while other VMs change, and at most as many as helpers and the VMs ``created`` by this plan leave of the surge.
     """
@@ -215,10 +241,13 @@ def moves(
     # One that is marked itself may be waiting for the move, but still uses the surge.
     helpers = find_helpers(context, own) | successors
     for pool in sorted(group, key=lambda pool: pool is not shrinking):
-        room = {domain: rule.room(survival, pool, domain) for domain in rule.promises.domains}
+        room = rule.room(survival, pool, must_be_regular=False)
+        must_be_regular = pool.spot is not None and not any(room.values())
+        if must_be_regular:
+            room = rule.room(survival, pool, must_be_regular=True)
         surge = surge_for_moves(context, pool, helpers, created)
         if surge and any(room.values()) and rule.left[pool.name] >= pool.count:
-            yield pool, min(rule.lacking(survival), surge), room
+            yield Moves(pool, min(rule.lacking(survival), surge), room, must_be_regular)
 
 
 def surge_for_moves(
@@ -314,7 +343,10 @@ def _without_places(context: PlanningContext, vms: Sequence[Member], pool: Pool)
     if not (rule and survival):
         return None
     present = Counter((_pool_name(context, vm), context.topology.domain_of(vm)) for vm in vms)
-    return survival if replace(rule, present=present).lacking(survival) else None
+    regular = Counter(
+        (_pool_name(context, vm), context.topology.domain_of(vm)) for vm in vms if _is_regular(vm)
+    )
+    return survival if replace(rule, present=present, regular=regular).lacking(survival) else None
 
 
 def earlier_sizes(

@@ -16,6 +16,7 @@ from controller.core.model import tag_values
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import Reason
 from controller.core.model.tags import PLACE, REPLACES, SUBSTITUTE_FOR, VACATED
+from providers.base import Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -142,10 +143,16 @@ def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     placed = (
         vm for vm in kept if vm.name in staying and vm.instance.tags.get(REPLACES) not in staying
     )
+    creates = [step for step in plan.creates if step.pool == pool.name]
+    if (
+        pool.spot
+        and pool.spot.base_regular
+        and all(step.priority is Priority.REGULAR for step in creates)
+    ):
+        # The Spot VMs of a domain may have to go for ``baseRegular``.
+        placed = (vm for vm in placed if vm.instance.priority is Priority.REGULAR)
     present = _spread(fleet, placed)
-    new = Counter(
-        step.zone or str(step.fault_domain) for step in plan.creates if step.pool == pool.name
-    )
+    new = Counter(step.zone or str(step.fault_domain) for step in creates)
     return all(present[name] + new[name] <= (group or fleet).count - needed for name in new)
 
 

@@ -39,7 +39,7 @@ from controller.core.scaling.victim_order import VictimSelection
 from providers.base import Priority
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -102,7 +102,7 @@ class _Round:
         created: The number of VMs placed so far with each template.
         scale_ins: The last scale-in of each pool in any round, by pool name.
         postponed: Substitutes of the pool in turn that wait for the missing VMs of other pools.
-        moves: How many VMs each domain may get, if they are created for a scale-in.
+        moves: Where VMs may go and which priority they need, if they are created for a scale-in.
     """
 
     context: PlanningContext
@@ -117,7 +117,7 @@ class _Round:
     created: list[tuple[Pool, int]] = field(default_factory=list)
     scale_ins: dict[str, _ScaleIn] = field(default_factory=dict)
     postponed: int = 0
-    moves: Mapping[str, int] | None = None
+    moves: kept_promises.Moves | None = None
 
     def others(self, pool: Pool) -> Counter[str]:
         """Return the VMs of all other pools by domain."""
@@ -373,14 +373,15 @@ def _move_first(current: _Round, shrinking: Pool) -> None:
     """Add new VMs in emptier domains for a scale-in that waits for them."""
     context, changes = current.context, current.changes
     created = _created(changes)
-    for pool, units, room in kept_promises.moves(context, current.active, shrinking, created):
+    for moves in kept_promises.moves(context, current.active, shrinking, created):
+        pool, units = moves.pool, moves.units
         if context.fleet.quorum and (_victims(changes) or _created(changes)):
             return  # Only one voter changes at a time.
         # For the cost limits, the new VMs take the places of those that the scale-in deletes afterwards.
         leaving = context.members_of(pool, current.active)[max(0, pool.count - units) :]
         staying = (member for member in current.active if member not in leaving)
         current.budget.costs = new_budget(context, staying).costs
-        new = _grow(replace(current, moves=room), pool, units)
+        new = _grow(replace(current, moves=moves), pool, units)
         # A domain that has enough VMs is not at a cap of the spec.
         reasons = (found for found in new.blocked if found.reason is not Prevented.DOMAIN_CAP)
         choices = tuple(
@@ -501,6 +502,8 @@ def _create(
 ) -> PoolChange:
     """Place VMs of a pool with the template and sizes of ``version``, after those that were placed ``before``."""
     context = current.context
+    if current.moves and current.moves.must_be_regular:
+        version = replace(version, spot=None)
     layout = _layout_for_creation(current, pool, before)
     present = layout.by_domain()
     stop = creation_stop(context, pool) or network_preflight.creation_blocker(context, version)
@@ -569,7 +572,7 @@ def _place(
     context = current.context
     awaited, avoided = context.decisions.awaited, context.decisions.avoided.get(pool.name, ())
     if current.moves is not None:
-        room = {name: current.moves.get(name, 0) for name in context.topology.eligible}
+        room = {name: current.moves.room.get(name, 0) for name in context.topology.eligible}
         for name, number in Counter(choice.cell.domain for choice in before).items():
             room[name] -= number
         request = successor_places.within(request, room, "the scale-in needs no further VM there")

@@ -1245,3 +1245,21 @@ def test_sign_of_outage_needs_deleted_vm(entry: str, down: set[str]) -> None:
     web.write_tags({**web.tags, tags.VACATED: entry})
     found = read_vacated(web.preview().observed)
     assert (found.down, found.text) == (down, entry)
+
+
+@pytest.mark.parametrize(
+    ("promise", "before", "base"),
+    [({"quorum": {}}, 5, 3), ({"quorum": {}}, 5, 2), ({"spare": "Zone"}, 4, 3)],
+)
+def test_scale_in_moves_the_regular_base(promise: Any, before: int, base: int) -> None:
+    """If the third zone has only Spot VMs, a scale-in to three VMs keeps both `baseRegular` and its promise."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": base}
+    web = Web(replicas=base, spot=spot, placement={"zones": ["1"] if base == 2 else ["1", "2"]})
+    web.edit(replicas=before, placement=THREE_ZONES, **promise)
+    web.converge()
+    web.edit(replicas=2 if "spare" in promise else 3)
+    web.forget()
+    web.converge(180)
+    regular = [found for found in web.vms.values() if found.priority is Priority.REGULAR]
+    assert (web.zones, len(regular), len(web.sent("create"))) == (Counter("123"), base, 1)
+    assert all(len(done.zones) == 3 for done in web.passes)

@@ -775,10 +775,14 @@ def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
     def may_stay(full: Collection[str]) -> int:
         """No more VMs can stay than fill these zones, and than the pools have and want in the others."""
         others = {name for name in at.proven if domain_of(at.vms[name]) in zones.difference(full)}
-        kept = (
-            min(part.replicas, sum(vm.name in others for vm in vms[part.name])) for part in group
-        )
-        return most_in_zone * len(full) + sum(kept)
+        return most_in_zone * len(full) + sum(kept(part, others) for part in group)
+
+    def kept(part: Pool, names: Collection[str]) -> int:
+        """Spot VMs get only the places that ``baseRegular`` leaves."""
+        regular = [vm for vm in vms[part.name] if vm.priority == "Regular"]
+        base = min(part.spot.base_regular if part.spot else 0, part.replicas, len(regular))
+        with_spot = sum(vm.name in names for vm in regular) + part.replicas - base
+        return min(part.replicas, sum(vm.name in names for vm in vms[part.name]), with_spot)
 
     choices = (full for size in range(len(zones) + 1) for full in combinations(zones, size))
     moves = min(count - min(map(may_stay, choices)), max(1, limits_of(fleet, pool).surge))
