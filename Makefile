@@ -115,7 +115,7 @@ bicep:
 	done
 
 simulate: $(STAMP) ## run random simulations with faults: SEEDS=1000
-	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
+	@$(BIN)/python -m tests.harness.simulation.run $(SEEDS) $(FIRST) --keep $(if $(AZURE),--azure) $(if $(LARGE),--large) $(if $(VARY),--vary) $(if $(BRIEF),--brief) $(if $(TALLY),--tally $(TALLY))
 
 soak: $(STAMP)
 	@$(BIN)/python -m tests.harness.simulation.soak --days $(DAYS)

@@ -242,7 +242,8 @@ class Events:
         world = self._world
         desired = world.desired[ref.name]
         others = [n for n in range(1, world.options.max_replicas + 1) if n != desired.replicas]
-        world.actors.commit_spec(with_replicas(desired, self._rng.choice(others), self._rng))
+        # Shrunken options can allow only one VM.
+        world.actors.commit_spec(with_replicas(desired, self._rng.choice(others or [2]), self._rng))
         world.record.line(world.now, "edit", world.desired[ref.name].numbers)
 
     def _toggle_zone(self, ref: ScaleSetRef) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import itertools
 import json
-from dataclasses import asdict, dataclass
+import random
+from dataclasses import asdict, dataclass, replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -55,6 +57,17 @@ def _unused_path(directory: Path, seed: int) -> Path:
 def kept_seeds(directory: Path = SEEDS) -> list[KeptSeed]:
     """Read all saved seeds, sorted by file name."""
     return [_read(path) for path in sorted(directory.glob("*.json"))]
+
+
+def varied(seed: int) -> Options:
+    """Return the options of one of the saved seeds with other random numbers. These find more faults than newly drawn ones."""
+    return replace(random.Random(seed).choice(_quick_options()), seed=seed)
+
+
+@cache
+def _quick_options() -> list[Options]:
+    saved = (options for kept in kept_seeds() for options in kept.runs)
+    return [one for one in saved if one.pace and not one.arm and one.max_replicas < 40]
 
 
 def _read(path: Path) -> KeptSeed:

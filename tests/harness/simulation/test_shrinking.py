@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness.simulation.drawing import draw
-from tests.harness.simulation.kept_seeds import keep, kept_seeds
+from tests.harness.simulation.kept_seeds import keep, kept_seeds, varied
 from tests.harness.simulation.options import Coordination, Fault, Options
 from tests.harness.simulation.planted import planted
 from tests.harness.simulation.shrinking import Broken, broken_by, shrink
@@ -122,3 +122,13 @@ def test_second_finding_gets_its_own_file(tmp_path: Path) -> None:
         "the first": (options,),
         "the second": (options, smaller),
     }
+
+
+@pytest.mark.slow
+def test_saved_options_are_varied() -> None:
+    """A varied seed has saved options with its own random numbers, and the same ones each time."""
+    saved = [replace(options, seed=0) for kept in kept_seeds() for options in kept.runs]
+    drawn = [varied(seed) for seed in range(5)]
+    assert [options.seed for options in drawn] == list(range(5))
+    assert all(replace(options, seed=0) in saved for options in drawn)
+    assert drawn[3] == varied(3) != replace(drawn[4], seed=3)
