@@ -92,13 +92,19 @@ class KeptPromises:
     def room(self, survival: Survival, pool: Pool, *, must_be_regular: bool) -> dict[str, int]:
         """Count the moves that new VMs of a pool would make in each domain: Regular ones, or those of any priority."""
 
-        def lacking_with(domain: str) -> int:
-            new = Counter({(pool.name, domain): survival.most})
+        def lacking_with(new: Counts) -> int:
             regular = self.regular + new if must_be_regular else self.regular
-            return replace(self, present=self.present + new, regular=regular).lacking(survival)
+            # Below ``baseRegular``, each new Regular VM raises the number that must stay, which would hide that it helps.
+            found = self.promises.lacking(
+                self.present + new, survival, regular, whole_base=must_be_regular
+            )
+            return max(0, found - self._uncreated(survival))
 
-        lacking = self.lacking(survival)
-        return {name: max(0, lacking - lacking_with(name)) for name in self.promises.domains}
+        lacking = lacking_with(Counter()) if self.lacking(survival) else 0
+        return {
+            name: max(0, lacking - lacking_with(Counter({(pool.name, name): survival.most})))
+            for name in self.promises.domains
+        }
 
     def without(self, member: Member) -> KeptPromises:
         """Return the rule after the deletion of a VM."""

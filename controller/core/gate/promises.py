@@ -73,18 +73,22 @@ class Promises:
         """Return the pools whose VMs keep a promise together."""
         return [pool for pool in self.fleet.pools if survival.pool in {None, pool.name}]
 
-    def lacking(self, counts: Counts, survival: Survival, regular: Counts) -> int:
+    def lacking(
+        self, counts: Counts, survival: Survival, regular: Counts, *, whole_base: bool = False
+    ) -> int:
         """Count the VMs that emptier domains must gain before deletions alone can reach the counts and keep the promise.
 
         The VMs that can stay are a maximum flow from pools to domains, which equals the minimum cut: some domains are full,
         and in the others each pool keeps all that it has and wants. No Spot VM stays in place of one of the ``regular`` VMs that
-        ``baseRegular`` keeps.
+        ``baseRegular`` keeps, or with ``whole_base`` of one that it would keep if the pool had enough.
         """
 
         def kept(pool: Pool, others: Sequence[str]) -> int:
             every, own = (sum(of[pool.name, name] for name in others) for of in (counts, regular))
             base = pool.spot.base_regular if pool.spot else 0
-            base = min(base, pool.count, self.by_domain(regular, pool.name).total() if base else 0)
+            if base and not whole_base:
+                base = min(base, self.by_domain(regular, pool.name).total())
+            base = min(base, pool.count)
             return min(pool.count, every, own + pool.count - base)
 
         def staying(others: Sequence[str]) -> int:

@@ -1263,3 +1263,37 @@ def test_scale_in_moves_the_regular_base(promise: Any, before: int, base: int) -
     regular = [found for found in web.vms.values() if found.priority is Priority.REGULAR]
     assert (web.zones, len(regular), len(web.sent("create"))) == (Counter("123"), base, 1)
     assert all(len(done.zones) == 3 for done in web.passes)
+
+
+@pytest.mark.parametrize("cause", ["raised base", "named", "broken"])
+def test_moves_fill_an_incomplete_base(cause: str) -> None:
+    """If fewer voters than `baseRegular` are Regular and all of those share a zone, the scale-in still ends with one in each."""
+    base = 2 if cause == "raised base" else 3
+    spot = {"evictionPolicy": "Delete", "baseRegular": base}
+    web = Web(replicas=base, spot=spot, placement={"zones": ["1"]})
+    web.missing = 2
+    web.edit(replicas=5, placement=THREE_ZONES, quorum={})
+    web.converge()
+    if cause == "broken":
+        web.region.make_unhealthy(vm(1))
+        web.run(3)
+    named = {"remove": [vm(1)]} if cause == "named" else None
+    web.edit(replicas=3, spot=spot | {"baseRegular": 3}, scaleIn=named)
+    web.converge(240)
+    assert web.zones == Counter("123")
+
+
+def test_move_follows_a_broken_regular_vm() -> None:
+    """If a scale-in takes a broken VM of an incomplete Regular base, a move restores `spare: Zone`."""
+    spot = {"evictionPolicy": "Delete"}
+    web = Web(replicas=3, spot=spot | {"baseRegular": 3}, placement={"zones": ["2"]})
+    web.missing = 3
+    web.edit(replicas=5, spot=spot | {"baseRegular": 5}, placement=TWO_ZONES)
+    web.converge()
+    web.edit(replicas=7, placement=THREE_ZONES)
+    web.converge()
+    web.region.make_unhealthy(vm(4))
+    web.run(3)
+    web.edit(replicas=4, spare="Zone", spot=spot | {"baseRegular": 6})
+    web.converge(240)
+    assert web.zones == EVEN

@@ -684,9 +684,11 @@ class DisruptionChecker(InvariantChecker):
     def _note_places_given_up(self, fleet: Fleet, written: Mapping[str, str]) -> None:
         # A command can lower the count between two writes.
         highest = self._counts_with_vacancy.setdefault(fleet.ref.name, {})
-        if tags.VACATED not in self.tags_of(fleet.ref):
+        places = self.tags_of(fleet.ref).get(tags.VACATED, "").count("=")
+        if not places:
             highest.clear()
             return
+        is_given_up = written.get(tags.VACATED) != self.tags_of(fleet.ref)[tags.VACATED]
         now, name = self.moment(fleet.ref), fleet.ref.name
         after, empty = replace(now, set_tags=written), 0
         # A VM and its successor have one place, and a failed creation has none.
@@ -697,6 +699,8 @@ class DisruptionChecker(InvariantChecker):
             counts = (recorded_count(pool, at) for at in (now, after))
             old, new = (pool.replicas if count is None else count for count in counts)
             highest[pool.name] = max(old, highest.get(pool.name, 0))
+            if not is_given_up:
+                continue
             present = sum(pool_of(fleet, vm) is pool for vm in staying)
             empty += max(0, highest[pool.name] - max(new, present))
         # A write may be repeated.

@@ -70,7 +70,7 @@ class GroundTruth:
         self.deleted_without_host: set[str] = set()
         self.names_reset = False
         self.creations_sent: dict[str, list[tuple[float, Change, dict[str, int]]]] = {}
-        self.requested_for_two_pools: set[str] = set()
+        self.requested_for_two_pools: dict[str, float] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
         self.wanted_at_deletion: dict[str, dict[str, int]] = {}
         self.created: set[str] = set()

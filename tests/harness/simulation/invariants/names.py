@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tags
 from controller.core.model.serials import LATE_REQUEST
 from tests.harness.crash import is_off
-from tests.harness.simulation.moments import first_name
+from tests.harness.simulation.moments import REGULAR_PRICE, SPOT_PRICE, first_name
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +35,11 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
         (made.names[0], first_name(made.request.tags.get(tags.POOL, ""))) for _, made, _ in sent
     }
     pools_of = Counter(name for name, _ in asked_for)
-    truth.requested_for_two_pools |= {name for name, pools in pools_of.items() if pools > 1}
+    for name in (name for name, pools in pools_of.items() if pools > 1):
+        if vm := truth.record(change.ref, name):
+            truth.requested_for_two_pools[name] = (
+                SPOT_PRICE if vm.eviction_policy else REGULAR_PRICE
+            )
     peers = truth.peers(change.ref, change.names[0])
     counted = [
         one

@@ -923,7 +923,8 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
     )
     places = len(checker.added_vms(ref)) + checker.moved_between_pools[ref.name]
     places += len(checker.parted.get(ref.name, ()))
-    places += sum(name.startswith(f"{ref.name}-") for name in checker.requested_for_two_pools)
+    contested = checker.requested_for_two_pools.items()
+    highest += sum(price for name, price in contested if name.startswith(f"{ref.name}-"))
     # The successor and the substitute of one deleted VM count once, and both stay while another VM does not work.
     members, not_deleted = it.now.members, {None, *it.now.vms}
     broken = members.keys() - it.now.proven
