@@ -76,7 +76,9 @@ def _joined_meanwhile(truth: GroundTruth, vm: InstanceRecord, creation: Change) 
 def _may_join(vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change) -> bool:
     """Whether a renamed pool is new, or has the template of a VM or others from its former pool: docs/concepts/placement.md."""
     templates = {one.tags.get(tags.TEMPLATE) for one in (*present, creation.request)}
-    has_neighbour = any(one.tags.get(tags.FORMER_POOL) == vm.tags.get(tags.POOL) for one in present)
+    # An adopted VM moves with its entry in the spec, whatever its template, and new VMs beside it name its former pool.
+    joined = () if any(tags.ADOPTED in one.tags for one in present) else present
+    has_neighbour = any(one.tags.get(tags.FORMER_POOL) == vm.tags.get(tags.POOL) for one in joined)
     is_free = not vm.tags.get(tags.POOL)
     return is_free or not present or has_neighbour or vm.tags.get(tags.TEMPLATE) in templates
 
