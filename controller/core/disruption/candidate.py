@@ -77,8 +77,9 @@ class Candidate:
         return self.reason is Reason.ASKED and self.effect is Effect.FORBIDS and is_on_vm
 
     def proposal(self, kind: Kind) -> Proposal:
-        """Return what the gate is asked. Work that a notice hurries has the limits of a notice."""
-        reason = Reason.EVICTION_NOTICE if self.is_imminent else self.reason
+        """Return what the gate is asked. Work that a notice hurries has the limits of a notice, unless it is forbidden."""
+        is_hurried = self.is_imminent and self.effect is not Effect.FORBIDS
+        reason = Reason.EVICTION_NOTICE if is_hurried else self.reason
         return Proposal(self.member, kind, reason, self.why, self.action)
 
     def has_begun(self, record: DisruptionRecord | None) -> bool:

@@ -432,3 +432,15 @@ def test_notice_undoes_no_requested_drain() -> None:
         web.skip(0.1)
         web.one_pass()
     assert web.kinds(vm(1)) == ["drain"]
+
+
+def test_notice_hurries_no_forbidden_request() -> None:
+    """A held VM whose requested drain goes on although its replacement is forbidden is drained for that request, not for a notice."""
+    web = SpotFleet()
+    web.missing = 1
+    web.hold(vm(2))
+    web.ask(vm(2), action=Action.DRAIN)
+    web.ask(vm(2))
+    web.reporting = {vm(2): PREEMPT}
+    web.until(lambda: web.sent("drain"), 10)
+    assert [step.reason for step in web.plan.steps] == [Reason.ASKED]
