@@ -101,13 +101,12 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
 
 
 def _has_taken_no_place(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM in doubt was created to replace one that still serves in its place."""
+    """Whether a VM in doubt was created for one that still serves in its place, and is marked or waits for its turn in a rollout."""
     original = member.instance.tags.get(tags.REPLACES, "")
-    return (
-        original in kept_promises.being_replaced(context)
-        and context.health.get(original) is Answer.YES
-        and context.health[member.name] is not Answer.YES
-    )
+    if context.health.get(original) is not Answer.YES or context.health[member.name] is Answer.YES:
+        return False
+    is_outdated = any(vm.name == original for vm in advance.all_outdated(context))
+    return is_outdated or original in kept_promises.being_replaced(context)
 
 
 def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:
