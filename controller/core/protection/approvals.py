@@ -15,7 +15,7 @@ from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import SELF_ENDING
+from controller.core.model.reasons import SELF_ENDING, Prevented
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -130,10 +130,13 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
         if record.key in entries and record.action is Action.DRAIN
         if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
     }
+    is_creating = bool(plan.creates or plan.creating)
     return in_time & {
         work.instance
         for work in plan.disruptions
-        if work.waits is None or (work.stage is Stage.DRAINING and not work.needs_person)
+        if work.waits is None
+        or (work.stage is Stage.DRAINING and not work.needs_person)
+        or (work.waits.reason is Prevented.OTHER_ZONE and is_creating)
     }
 
 

@@ -236,7 +236,13 @@ def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
         for name, record in records_by_name(observed).items()
         if record.first_drained_at and record.first_drained_at <= long_ago
     }
-    moving = (work for work in plan.disruptions if work.is_in_flight or work.waits is None)
+    # The turn of its zone comes when the VMs of another one have been created.
+    passing = {Prevented.OTHER_ZONE} if plan.creates or plan.creating else set()
+    moving = (
+        work
+        for work in plan.disruptions
+        if work.is_in_flight or work.waits is None or work.waits.reason in passing
+    )
     return requested & {work.instance for work in moving if work.action == "Drain"}
 
 
