@@ -910,7 +910,7 @@ def few_creations(it: Situation, since: float, places: int) -> Iterator[str]:
         yield f"{len(new)} new VMs for {places} places: {new}"
 
 
-def costs_are_within_limit(it: Situation) -> Iterator[str]:
+def costs_are_within_limit(it: Situation, *, awaits_approval: bool) -> Iterator[str]:
     """I42: a fleet that has always had a cost limit has not grown beyond the highest one. A voting group keeps its size.
 
     No VM is deleted for a limit, so a place may stay that people have added, or that existed twice in a move between pools,
@@ -936,6 +936,9 @@ def costs_are_within_limit(it: Situation) -> Iterator[str]:
     retried = {members[name].tags.get(tags.REPLACES) for name in broken}
     shared = {*(replaced & substituted), *(name for name in retried if replaced[name] > 1)}
     places += min(len(shared - not_deleted), len(broken))
+    if awaits_approval:
+        # No scale-in removes the second successor of a deleted VM meanwhile.
+        places += sum(replaced[name] - 1 for name in replaced.keys() - not_deleted)
     if cost > highest + REGULAR_PRICE * places and it.fleet.quorum is None:
         yield f"{sorted(it.now.members)} cost at least {cost}, and the limit is {highest}"
 
