@@ -15,7 +15,7 @@ from controller.core.model import interventions, young_spot
 from controller.core.model.availability import AvailabilitySource, Phase, classify, is_off
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
-from controller.core.model.serials import number_of
+from controller.core.model.serials import LATE_REQUEST, number_of
 from controller.core.model.snapshots import set_up_vms
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
@@ -252,6 +252,18 @@ def after_unconfirmed_traffic(
 def unconfirmed_traffic(memory: Memory, name: str) -> FailedRequest | None:
     """Return the latest request that may leave a VM without connections. It can take effect up to ``until``."""
     return failure_of(memory, f"{name}/traffic", Action.DRAIN)
+
+
+def after_unanswered_update(memory: Memory, name: str, now: datetime) -> Memory:
+    """Remember that a change of the user data or of an extension of a VM had no answer."""
+    subject = f"{name}/update"
+    unanswered = FailedRequest(subject, Action.UPDATE, now, now + LATE_REQUEST)
+    return after_request(memory, subject, unanswered)
+
+
+def unanswered_update(memory: Memory, name: str) -> FailedRequest | None:
+    """Return the latest change of a VM in place that had no answer. It can take effect up to ``until``."""
+    return failure_of(memory, f"{name}/update", Action.UPDATE)
 
 
 def tags_digest(fleet: Fleet) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controller.core.context.memory_updates import unanswered_update
 from controller.core.disruption import reimage
 from controller.core.disruption.candidate import Effect
 from controller.core.disruption.disruption_records import SETTLE_TIME, is_busy
@@ -116,6 +117,15 @@ def update(outcomes: Outcomes, one: Candidate, record: DisruptionRecord) -> None
         outcomes.add(one, record, stage, obstacle)
     else:
         request = in_place.next_request(context, member, wanted.template, record.sent)
+        late = unanswered_update(context.memory, member.name) if request.is_first else None
+        if late and context.now < late.until:
+            words = (
+                "a request for the earlier template had no answer, and could still undo this change"
+            )
+            outcomes.add(
+                one, record, stage, Blocked(Prevented.IN_PROGRESS, words, until=late.until)
+            )
+            return
         if request.is_first and record.sent:
             # The count belongs to another template. It must be gone before the VM shows the new one.
             # If that change is complete, the next one is new work, and needs its turn.

@@ -133,6 +133,9 @@ async def _send(work: ExecutionContext, progress: Progress, step: Operate) -> Pr
     except ProviderError as error:
         if not isinstance(error, OutcomeUnknown):
             progress = _remember(work, progress, name, step.action, error)
+        elif step.action is Action.UPDATE and not isinstance(step.request, TagChange):
+            memory = memory_updates.after_unanswered_update(progress.memory, name, work.clock.now)
+            progress = replace(progress, memory=memory)
         outcome = refused(Verb.OPERATE, name, error)
         return (
             progress.stopped_with(outcome)

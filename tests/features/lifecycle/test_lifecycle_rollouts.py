@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+
 import pytest
 
 from controller.core.model.hooks import HookResult
 from controller.core.model.tags import TEMPLATE
 from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, TagChange
+from providers.errors import OutcomeUnknown
+from providers.middleware import Change, Middleware
+from providers.operations import SetUserData
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -345,6 +350,31 @@ def test_change_in_place_follows_steps(edited: dict[str, object], kind: str) -> 
     assert {one.tags[TEMPLATE] for one in web.vms.values()} == {
         web.fleet.pools[0].template.fingerprint
     }
+
+
+def test_late_request_undoes_no_later_change() -> None:
+    """If a change of the user data has no answer and arrives late, the VM still ends with that of the next edit."""
+    late: list[SetUserData] = []
+
+    class DelaysFirstChange(Middleware):
+        async def on_change[T](self, change: Change, call_next: Callable[[], Awaitable[T]]) -> T:
+            if isinstance(change.request, SetUserData) and not late:
+                late.append(change.request)
+                raise OutcomeUnknown("GatewayTimeout", "no answer")
+            return await call_next()
+
+    web = RunningFleet(replicas=1, update=quick())
+    web.provider = DelaysFirstChange(web.provider)
+    web.edit(template=DATA)
+    web.until(lambda: late)
+    web.edit(template=template(userData={"inline": "mode=safe"}))
+    web.run(8)
+    web.by_hand(vm(1), late[0])
+    web.converge()
+    wanted = web.fleet.pools[0].template.document["userData"]
+    assert web.vms[vm(1)].document["userData"] == wanted
+    conditions = (found for done in web.passes for found in done.report.status.conditions)
+    assert not any(found.type == "Stalled" and found.status == "True" for found in conditions)
 
 
 def test_change_in_place_is_announced() -> None:
