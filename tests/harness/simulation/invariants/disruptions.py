@@ -445,6 +445,10 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
         # An eviction does not wait for the last job of another VM: docs/reference/spot-notices.md.
         if passes_jobs and record and record.acted_at is None and record.reason != "EvictionNotice":
             continue
+        # A person's drain holds up no other work, also not in the pass after it is cancelled beside their replacement.
+        is_replaced = record and record.reason == "Asked" and record.action is Action.REPLACE
+        if is_replaced and name not in one.taken and (name, Action.DRAIN) in truth.asked:
+            continue
         is_out = name in one.taken or all(
             name in moment.drained or truth.is_operated(moment.vms.get(name, vm))
             for moment in one.moments
