@@ -65,7 +65,8 @@ def ledger_for_work(context: PlanningContext, draft: PlanDraft, *waiting: Work) 
     lasting = {
         member.name
         for member in in_place
-        if context.serving[member.name] is not Answer.YES
+        # One that is counted as serving would be excused as missing too.
+        if Answer.YES not in {context.serving[member.name], serving[member.name]}
         and _is_lasting(context, member, uncreated)
     }
     return replace(

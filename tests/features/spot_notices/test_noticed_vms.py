@@ -444,3 +444,18 @@ def test_notice_hurries_no_forbidden_request() -> None:
     web.reporting = {vm(2): PREEMPT}
     web.until(lambda: web.sent("drain"), 10)
     assert [step.reason for step in web.plan.steps] == [Reason.ASKED]
+
+
+@pytest.mark.parametrize("action", [Action.RESTART, Action.REPLACE])
+def test_recorded_drain_excuses_no_deletion(action: Action) -> None:
+    """A noticed VM is not deleted before its successor serves because a person's drain of another VM is recorded but not sent."""
+    web = SpotFleet(drain=None)
+    web.missing = 2
+    web.ask(vm(2), action=Action.DRAIN)
+    web.one_pass()
+    web.reporting = {vm(3): PREEMPT}
+    web.one_pass()
+    web.ask(vm(2), action=action)
+    web.until(lambda: vm(3) in web.names("delete"), 20)
+    assert web.vms[vm(4)].tags[tags.REPLACES] == vm(3)
+    assert vm(4) in web.serving
