@@ -105,8 +105,11 @@ def _has_taken_no_place(context: PlanningContext, member: Member) -> bool:
     original = member.instance.tags.get(tags.REPLACES, "")
     if context.health.get(original) is not Answer.YES or context.health[member.name] is Answer.YES:
         return False
+    if original in kept_promises.being_replaced(context):
+        return True
+    # A protected VM gets no turn.
     is_outdated = any(vm.name == original for vm in advance.all_outdated(context))
-    return is_outdated or original in kept_promises.being_replaced(context)
+    return is_outdated and context.blockers.may_delete(original)
 
 
 def _without_surge(context: PlanningContext, member: Member, reason: Reason) -> Blocked | None:

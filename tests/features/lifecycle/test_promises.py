@@ -1297,3 +1297,21 @@ def test_move_follows_a_broken_regular_vm() -> None:
     web.edit(replicas=4, spare="Zone", spot=spot | {"baseRegular": 6})
     web.converge(240)
     assert web.zones == EVEN
+
+
+def test_held_original_stops_no_rollout() -> None:
+    """A silent VM in a full zone, once created for a VM that is held, does not keep the other zones from being updated."""
+    web = Web(update=quick(maxSurge=2))
+    web.missing = 3
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.hold(vm(1))
+    web.edit(replicas=6)
+    web.run(20)
+    web.skip(120)
+    set_health(web, vm(4), Health.UNKNOWN)
+    web.fill(web.vms[vm(4)].zone)
+    web.run(2)
+    web.edit(NEW)
+    web.run(600)
+    assert web.images[NEW] >= 3
