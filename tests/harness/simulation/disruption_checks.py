@@ -121,6 +121,7 @@ class DisruptionChecker(InvariantChecker):
         places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
+        cancelled_drains: The drains of people that were cancelled beside other work, each as its VM and its recorded start.
         slot_parts: The disks and the NIC of the last VM that was requested for each slot.
         last_disks: The disk of the last VM that each slot has had.
         most_billed: The most that each fleet has cost, or has begun to create within its limit. Lost VMs are replaced up to that.
@@ -155,6 +156,7 @@ class DisruptionChecker(InvariantChecker):
         self.places_given_up: Counter[str] = Counter()
         self._counts_with_vacancy: dict[str, dict[str, int]] = {}
         self.drains_begun: dict[str, float] = {}
+        self.cancelled_drains: set[tuple[str, object]] = set()
         self.last_disks: dict[tuple[str, str], str] = {}
         self.slot_parts: dict[tuple[str, str, str], list[tuple[str, bool]]] = {}
         self.most_billed: dict[str, float] = {}

@@ -224,9 +224,11 @@ class Ending:
         if not obstacle and (stall := self._stalls.get(it.fleet.ref.name)):
             world.report_all("I37", outcomes.stall_does_not_end_by_itself(it, stall))
         world.report_all("I36", outcomes.bad_template_is_not_proven(it))
-        world.report_all(
-            "I42", outcomes.costs_are_within_limit(it, awaits_approval=obstacle == "ApprovalNeeded")
-        )
+        reports = world.controllers.last_reports(it.fleet.ref)
+        asked = (report.plan.approval for report in reports if report.plan)
+        is_held = any(one and one.holds_scale_in and not one.given for one in asked)
+        waits = obstacle == "ApprovalNeeded" and is_held
+        world.report_all("I42", outcomes.costs_are_within_limit(it, awaits_approval=waits))
         world.report_all("I44", world.neighbour.losses())
         if before := world.checker.spread_to_keep(it.fleet, it.now):
             world.record.hit("promises checked")

@@ -630,6 +630,10 @@ class Events:
         """Start the VMs that people have stopped, cancel their drains, and end their pause."""
         checker = self._world.checker
         checker.stopped.clear()
+        records = checker.disruption_records_of(ref).items()
+        checker.cancelled_drains |= {
+            (name, one.drained_at) for name, one in records if one.has_lasting_drain
+        }
         if any(
             one.is_by_person or one.stays_drained
             for one in checker.disruption_records_of(ref).values()

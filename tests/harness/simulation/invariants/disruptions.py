@@ -447,7 +447,8 @@ def _in_progress(truth: DisruptionChecker, one: Disruption) -> list[InstanceReco
             continue
         # A person's drain holds up no other work, also not in the pass after it is cancelled beside their replacement.
         is_replaced = record and record.reason == "Asked" and record.action is Action.REPLACE
-        if is_replaced and name not in one.taken and (name, Action.DRAIN) in truth.asked:
+        is_cancelled = record and (name, record.drained_at) in truth.cancelled_drains
+        if is_replaced and is_cancelled and name not in one.taken:
             continue
         is_out = name in one.taken or all(
             name in moment.drained or truth.is_operated(moment.vms.get(name, vm))

@@ -56,7 +56,7 @@ def no_surplus_members(truth: GroundTruth, change: Change) -> None:
     earlier = [
         vm for vm in peers if vm.tags.get(tags.POOL) == named and vm.name not in change.names
     ]
-    counted = [vm for vm in counted if vm.name in own or _may_join(vm, earlier, change)]
+    counted = [vm for vm in counted if vm.name in own or _may_join(truth, vm, earlier, change)]
     places = max(0, change.wanted.get(pool, 0) - len(set(own) - set(change.names)))
     active = min(len(counted), len(own) + places)
     if wanted is not None and active > wanted:
@@ -73,11 +73,14 @@ def _joined_meanwhile(truth: GroundTruth, vm: InstanceRecord, creation: Change) 
     return move.intent.fleet.spec_digest != creation.intent.fleet.spec_digest
 
 
-def _may_join(vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change) -> bool:
+def _may_join(
+    truth: GroundTruth, vm: InstanceRecord, present: Sequence[InstanceRecord], creation: Change
+) -> bool:
     """Whether a renamed pool is new, or has the template of a VM or others from its former pool: docs/concepts/placement.md."""
     templates = {one.tags.get(tags.TEMPLATE) for one in (*present, creation.request)}
     # An adopted VM moves with its entry in the spec, whatever its template, and new VMs beside it name its former pool.
-    joined = () if any(tags.ADOPTED in one.tags for one in present) else present
+    own = [one for one in present if tags.ADOPTED not in one.tags]
+    joined = [one for one in own if len(own) == len(present) or one.name.lower() in truth.moved]
     has_neighbour = any(one.tags.get(tags.FORMER_POOL) == vm.tags.get(tags.POOL) for one in joined)
     is_free = not vm.tags.get(tags.POOL)
     return is_free or not present or has_neighbour or vm.tags.get(tags.TEMPLATE) in templates
