@@ -350,6 +350,8 @@ def large_edits_are_approved(
     is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
     if not is_removal or fleet.absent or world.approved(fleet) or _is_unedited(truth, fleet):
         return
+    if not is_old_vm and all(_is_unused_successor(name, moments) for name in change.names):
+        return
     # An approved edit of autoscale has lowered the count, and the drains that it has begun go on after a later one.
     were_approved = truth.approved_victims.get(change.ref.name, set()).issuperset(change.names)
     if fleet.pools[0].autoscale and were_approved and not is_old_vm:
@@ -381,6 +383,17 @@ def large_edits_are_approved(
         had = min(had, max((sum(map(_left_by_edit, spec.pools)) for spec in since), default=had))
     if is_large_edit(had, left):
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
+
+
+def _is_unused_successor(name: str, moments: Sequence[Moment]) -> bool:
+    """Whether a VM is still being created for one that serves. No edit is carried out by deleting it."""
+    return all(
+        (vm := moment.vms.get(name))
+        and name not in moment.proven
+        and vm.life.due is not None
+        and vm.tags.get(tags.REPLACES) in moment.proven
+        for moment in moments
+    )
 
 
 def _is_unedited(truth: DisruptionChecker, fleet: Fleet) -> bool:
