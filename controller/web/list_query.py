@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.acceptance.labels import forms_of
 from controller.core.acceptance.selector import Selector, parse_selector
+from providers.url_base64 import decode_url_base64
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -88,7 +89,7 @@ def _position(token: str) -> Position:
     if not token:
         return ()
     try:
-        found = json.loads(base64.urlsafe_b64decode(f"{token}=="))
+        found = json.loads(decode_url_base64(token))
     except ValueError, RecursionError:
         found = None
     match found:

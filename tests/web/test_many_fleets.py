@@ -160,7 +160,7 @@ def test_filters() -> None:
 def test_bad_parameters_are_explained() -> None:
     """An invalid parameter gets the status 400 and an error that names it."""
     queries = ["limit=-1", "limit=x", "continue=%C3%A4", "continue=WzFd", "labelSelector=%3D"]
-    queries.append("fieldSelector=colour%3Dred")
+    queries += ["fieldSelector=colour%3Dred", "continue=Wz%2B/"]
 
     async def work(client: TestClient) -> list[tuple[int, str]]:
         answers = [await client.get(f"/api/v1/instances?{one}") for one in queries]

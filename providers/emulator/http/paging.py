@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import re
 from bisect import bisect_right
 from functools import partial
@@ -13,6 +12,7 @@ from urllib.parse import quote, urlencode
 
 from providers.emulator.http.errors import invalid_query_value
 from providers.emulator.http.messages import Reply
+from providers.url_base64 import decode_url_base64
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -72,8 +72,8 @@ def _position(request: Request) -> tuple[int, str]:
     if token is None:
         return 0, ""
     try:
-        text = base64.urlsafe_b64decode(token.encode()).decode()
-    except (ValueError, binascii.Error) as error:
+        text = decode_url_base64(token).decode()
+    except ValueError as error:
         raise invalid_query_value("$skiptoken", token) from error
     found = _TOKEN.fullmatch(text)
     if found is None:

@@ -26,6 +26,7 @@ from providers.emulator.resources import group_deletions
 from providers.simulated.world import locks
 from providers.simulated.world.locks import covers
 from providers.simulated.world.scale_sets import check_tags
+from providers.url_base64 import decode_url_base64
 
 if TYPE_CHECKING:
     from providers.emulator.http.emulator import Emulator
@@ -105,7 +106,7 @@ def delete(emulator: Emulator, request: Request) -> Reply:
 def poll(emulator: Emulator, request: Request) -> Reply:
     """Whether a group is still being deleted (202), is gone (200), or could not be deleted (409)."""
     try:
-        job = json.loads(base64.urlsafe_b64decode(request.params["operation"]))
+        job = json.loads(decode_url_base64(request.params["operation"]))
         scope = str(job["jobId"])
     except (ValueError, KeyError, TypeError) as error:
         raise entity_missing() from error

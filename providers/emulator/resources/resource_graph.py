@@ -16,6 +16,7 @@ from providers.emulator.http.routes import Route
 from providers.emulator.resources.kql_columns import QueryError
 from providers.emulator.resources.kql_operators import Query
 from providers.emulator.resources.kql_scalars import as_json
+from providers.url_base64 import decode_url_base64
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -74,7 +75,7 @@ def _position(token: object) -> int:
     if token is None:
         return 0
     try:
-        return abs(int(base64.urlsafe_b64decode(str(token)).removeprefix(b"skip ")))
+        return abs(int(decode_url_base64(str(token)).removeprefix(b"skip ")))
     except ValueError:
         raise _unsupported("the option '$skipToken' is not from an earlier answer") from None
 
