@@ -61,7 +61,8 @@ def kept_seeds(directory: Path = SEEDS) -> list[KeptSeed]:
 
 def varied(seed: int) -> Options:
     """Return the options of one of the saved seeds with other random numbers. These find more faults than newly drawn ones."""
-    return replace(random.Random(seed).choice(_quick_options()), seed=seed)
+    rng = random.Random(seed)
+    return replace(rng.choice(_quick_options()), seed=seed)
 
 
 @cache
