@@ -29,7 +29,7 @@ from controller.core.model.phrases import counted, some
 from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.steps import Install, Sweep, Tag
-from controller.core.model.tags import REPLACES
+from controller.core.model.tags import REPLACES, ROLE
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
 from controller.core.status.failing_creations import lack_of_capacity, recorded_refusals
@@ -203,6 +203,10 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
     now: datetime = observed.observed_at
     leaving = {*plan.undeleted_failures, *plan.victims, *_in_hand(plan)}
     leaving |= {work.instance for work in plan.disruptions if _is_replaced_soon(work, now)}
+    # A scale-in that keeps disks sends no request for a VM that is off already, and only gives it a role.
+    leaving |= {
+        step.instance for step in plan.steps if isinstance(step, Tag) and step.tags.get(ROLE)
+    }
     found: dict[Phase, list[str]] = {}
     for member in observed.abnormal:
         phase = classify(member.instance, now)
