@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
-from azure.core.exceptions import ResourceExistsError, ResourceNotFoundError
+from azure.core.exceptions import HttpResponseError, ResourceExistsError, ResourceNotFoundError
 from azure.storage.blob.aio import BlobLeaseClient, ContainerClient
 
 from providers.azure.http.lease_errors import code_of, lease_errors
@@ -175,8 +175,10 @@ class AzureLeases:
 async def _make(blob: BlobClient) -> None:
     try:
         await blob.upload_blob(b"", overwrite=False)
-    except ResourceExistsError:
-        return
+    except HttpResponseError as error:
+        # Another process may have created the blob meanwhile, and may have its lease already.
+        if not isinstance(error, ResourceExistsError) and code_of(error) != "LeaseIdMissing":
+            raise
 
 
 def _to_metadata(holder: Holder) -> dict[str, str]:

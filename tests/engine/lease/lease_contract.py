@@ -82,7 +82,7 @@ class LeaseContract:
                 place.store.acquire(NAME, ANN, token=token, seconds=SECONDS) for token in tokens
             )
             answers = await asyncio.gather(*asked, return_exceptions=True)
-            assert [type(one) for one in answers if one is not None] == [LeaseHeld] * 9
+            assert [type(one) for one in answers if one is not None] == [LeaseHeld] * 9, answers
 
         self.run(place, story())
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import pytest
 
 from controller.engine.system.clock import WallClock
-from providers.azure.leases import AzureLeases, LeaseAccess
+from providers.azure.leases import AzureLeases, LeaseAccess, _make
 from providers.errors import Forbidden, LeaseHeld, NotFound, OutcomeUnknown, Transient
 from providers.leases import LeaseAddress, LeaseAddressError, LeaseStore
 from providers.simulated.leases import LeaseFault, LeaseTable, SimulatedLeases
@@ -68,6 +68,17 @@ class TestAzureLeases(LeaseContract):
         """An empty folder in a new container."""
         address = azurite.container(container_of(request))
         return OnLoopback(leases_at(f"{address}/some/folder"))
+
+    def test_blob_is_leased_before_its_creation(self, place: OnLoopback) -> None:
+        """A process that creates the blob after another has leased it is told that the lease is held, not that it has lost one."""
+
+        async def story() -> None:
+            await place.store.acquire(NAME, ANN, token=A, seconds=SECONDS)
+            await _make(place.store._blob(NAME))
+            with pytest.raises(LeaseHeld):
+                await place.store.acquire(NAME, BEN, token=B, seconds=SECONDS)
+
+        self.run(place, story())
 
 
 def error_of(store: AzureLeases) -> Exception:
