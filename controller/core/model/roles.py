@@ -59,9 +59,14 @@ def list_value(observed: Observed, name: str, entries: str) -> str:
     return " ".join((*entries.split(), *(f"{key}x" for key in sorted(ended, key=int))))
 
 
-def members_in(observed: Observed, name: str) -> tuple[Member, ...]:
-    """Return the VMs that have the role of a list. One whose quarantine is only requested has none yet."""
-    entries = _by_serial(read_list(observed, name), _ENTRIES[name])
+def members_in(
+    observed: Observed, name: str, written: Mapping[str, str] | None = None
+) -> tuple[Member, ...]:
+    """Return the VMs that have the role of a list. One whose quarantine is only requested has none yet.
+
+    ``written`` are new values of tags of the scale set, as in a plan.
+    """
+    entries = _by_serial(read_list(observed, name, written), _ENTRIES[name])
     keys = {key for key, entry in entries.items() if "?" not in entry[0]}
     return tuple(vm for vm in _candidates(observed) if _key(vm) in keys) if keys else ()
 

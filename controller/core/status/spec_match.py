@@ -28,8 +28,9 @@ from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phrases import counted, some
 from controller.core.model.pools import read_pools
 from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
+from controller.core.model.roles import members_in
 from controller.core.model.steps import Install, Sweep, Tag
-from controller.core.model.tags import REPLACES, ROLE
+from controller.core.model.tags import REPLACES, WARM
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
 from controller.core.status.failing_creations import lack_of_capacity, recorded_refusals
@@ -204,9 +205,7 @@ def needing_person(observed: Observed, plan: Plan) -> dict[Phase, tuple[str, ...
     leaving = {*plan.undeleted_failures, *plan.victims, *_in_hand(plan)}
     leaving |= {work.instance for work in plan.disruptions if _is_replaced_soon(work, now)}
     # A scale-in that keeps disks sends no request for a VM that is off already, and only gives it a role.
-    leaving |= {
-        step.instance for step in plan.steps if isinstance(step, Tag) and step.tags.get(ROLE)
-    }
+    leaving |= {vm.name for vm in members_in(observed, WARM, dict(plan.records))}
     found: dict[Phase, list[str]] = {}
     for member in observed.abnormal:
         phase = classify(member.instance, now)
