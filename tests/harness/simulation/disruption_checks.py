@@ -350,7 +350,9 @@ class DisruptionChecker(InvariantChecker):
         is_complete = succeeded.isdisjoint(doubled) and (
             len(now.members) == len(before.members) == with_most_vms(first, [before]).replicas
         )
-        is_complete &= len(now.members) >= with_fewest_vms(fleet, [now]).replicas
+        # A VM that an override has added does not fill that place.
+        is_short = len(now.members) < with_fewest_vms(fleet, [now]).replicas
+        is_complete &= not (has_empty_place and is_short)
         is_complete &= now.members.keys() <= self.began_to_work.keys()
         # A warm VM is started in the zone that it has.
         has_scaled = (

@@ -350,7 +350,7 @@ def large_edits_are_approved(
     is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
     if not is_removal or fleet.absent or world.approved(fleet) or _is_unedited(truth, fleet):
         return
-    if not is_old_vm and all(_is_unused_successor(name, moments) for name in change.names):
+    if not is_old_vm and all(_is_unused_successor(truth, one, moments) for one in change.names):
         return
     # An approved edit of autoscale has lowered the count, and the drains that it has begun go on after a later one.
     were_approved = truth.approved_victims.get(change.ref.name, set()).issuperset(change.names)
@@ -385,13 +385,12 @@ def large_edits_are_approved(
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
 
-def _is_unused_successor(name: str, moments: Sequence[Moment]) -> bool:
+def _is_unused_successor(truth: DisruptionChecker, name: str, moments: Sequence[Moment]) -> bool:
     """Whether a VM is still being created for one that serves. No edit is carried out by deleting it."""
-    return all(
+    return name not in truth.began_to_work and all(
         (vm := moment.vms.get(name))
-        and name not in moment.proven
         and vm.life.due is not None
-        and vm.tags.get(tags.REPLACES) in moment.proven
+        and vm.tags.get(tags.REPLACES) in moment.proven & moment.members.keys()
         for moment in moments
     )
 
