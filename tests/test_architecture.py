@@ -349,7 +349,7 @@ def test_declared_packages_are_known() -> None:
 
 
 def test_lock_files_are_installed_as_they_are() -> None:
-    """No installation of a lock file resolves dependencies, because pip 23.2 then ignores the pin of a package with an extra."""
+    """No installation of a lock file resolves dependencies, so pip chooses no version."""
     for name in ("Makefile", "Dockerfile", "deploy/github/install.sh", "docs/guides/deploy.md"):
         text = (ROOT / name).read_text(encoding="utf-8")
         assert set(re.findall(r"(\S+) +--require-hashes", text)) == {"--no-deps"}, name

@@ -130,6 +130,7 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
         if record.key in entries and record.action is Action.DRAIN
         if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
     }
+    # The turn of its zone comes when the VMs of another one have been created.
     is_creating = bool(plan.creates or plan.creating)
     return in_time & {
         work.instance

@@ -503,6 +503,7 @@ def _create(
     """Place VMs of a pool with the template and sizes of ``version``, after those that were placed ``before``."""
     context = current.context
     if current.moves and current.moves.must_be_regular:
+        # The Spot mix could ask for a VM that ``baseRegular`` would not let stay.
         version = replace(version, spot=None)
     layout = _layout_for_creation(current, pool, before)
     present = layout.by_domain()
