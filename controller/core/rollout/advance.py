@@ -218,17 +218,18 @@ def _is_back_unproven(context: PlanningContext, pool: Pool, progress: Progress) 
 
 
 def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
-    """Record whether a template that no rollout tries is untried: until a VM serves with it, or the pool has its turn and no place for one."""
+    """Record whether a template that no rollout tries is still untried, and whether later waves have to wait for that."""
     if progress.was_good_untried and not members.is_good_still_untried(context, pool, progress):
         progress = replace(progress, was_good_untried=False)
     if _is_back_untried(context, pool, progress):
         progress = as_untried(context, pool, progress)
     if not progress.is_untried:
         return progress
-    is_proven = members.has_served(context, pool, pool)
+    if members.has_served(context, pool, pool):
+        return replace(progress, is_new=False, needs_no_trial=False)
     # A pool can get a place before the earlier waves are complete.
     is_open = can_try(context, pool, progress) or lacks_turn(context, progress)
-    return replace(progress, is_new=not is_proven and is_open)
+    return replace(progress, needs_no_trial=not is_open)
 
 
 def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

@@ -51,6 +51,7 @@ _FIELDS = {
     "u": "",
     "i": "",
     "l": "",
+    "z": "",
 }
 
 
@@ -104,6 +105,7 @@ class Progress:
         is_good_admitted: The waves admitted ``good`` while no VM had it.
         was_good_untried: No VM has served with ``good`` and ``good_image``. A revert restores that.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
+        needs_no_trial: The template is untried, but holds no wave: the pool has had its turn, and has no place for a VM now.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
         is_pause_assumed: Nobody is known to have asked for the pause: a request may have been lost with the tags.
@@ -139,6 +141,7 @@ class Progress:
     is_good_admitted: bool = False
     was_good_untried: bool = False
     is_copy: bool = False
+    needs_no_trial: bool = False
 
     @property
     def text(self) -> str:
@@ -163,7 +166,7 @@ class Progress:
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
         flags += ";d" * self.is_good_admitted + ";t" * self.was_good_untried
-        flags += ";c" * self.is_copy
+        flags += ";z" * self.needs_no_trial + ";c" * self.is_copy
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     @property
@@ -209,6 +212,11 @@ class Progress:
     def is_untried(self) -> bool:
         """Whether no VM has served with the template of the spec, and no rollout tries it."""
         return self.state is State.IDLE and self.is_new
+
+    @property
+    def awaits_trial(self) -> bool:
+        """Whether later waves wait until a VM serves with an untried template."""
+        return self.is_untried and not self.needs_no_trial
 
     @property
     def has_failed(self) -> bool:
@@ -273,6 +281,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         was_good_untried="t" in more,
         is_copy="c" in more,
         is_new="n" in more,
+        needs_no_trial="z" in more,
         is_undone="u" in more,
         is_followed="i" in more,
         baseline=more.get("a", ""),

@@ -253,7 +253,7 @@ def _fleet_state(
     if why in {_ROLLING, _WAITING} or (why == _UNTRIED and halt in {_SUSPENDED, _FROZEN}):
         why = halt or why
     elif why == _UNTRIED:
-        untried = {key for key, entry in progress.items() if entry.is_untried}
+        untried = {key for key, entry in progress.items() if entry.awaits_trial}
         why = _UNUSED if _asleep(fleet, tags, untried, now) == _UNUSED else why
     # The edit that the others have got may be in the spec that is not accepted.
     why = why or _FROZEN * fleet.is_frozen
@@ -315,7 +315,7 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
         return _WAITING
     # The entry of a removed pool stays with its VMs, and nothing can prove it any more.
     in_spec = (progress.get(key_of_pool(pool.name)) for pool in fleet.pools)
-    return _UNTRIED if any(one and one.is_untried for one in in_spec) else ""
+    return _UNTRIED if any(one and one.awaits_trial for one in in_spec) else ""
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:

@@ -311,3 +311,28 @@ def test_template_from_before_the_waves_stays_usable(*, has_waves: bool) -> None
     world.region.delete_one(world.fleets["prod"].ref, "prod-000001")
     world.run(8)
     assert world.images("prod") == [NEW], world.reports["prod"].plan.notes
+
+
+def _new_pool(world: ManyFleets, image: str, count: int) -> None:
+    added = pools(image, new=count)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
+    world.edit("dev", pools=[*pools(old=1)["pools"], added])
+    world.run(2)
+
+
+def test_pool_that_was_added_empty() -> None:
+    """A pool that is added without VMs holds later waves from when it wants one until one serves."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    world.region.add(BadTemplate(image=BROKEN))
+    for count in (0, 1):
+        _new_pool(world, BROKEN, count)
+    _assert_prod_waits(world)
+
+
+@pytest.mark.parametrize("counts", [(0,), (0, 1), (0, 1, 0)])
+def test_empty_or_proven_pool_holds_nothing(counts: tuple[int, ...]) -> None:
+    """A pool that was added without VMs holds no wave while it wants none, or once one has served."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    for count in counts:
+        _new_pool(world, NEW, count)
+        world.run(4)
+    _assert_prod_begins(world)
