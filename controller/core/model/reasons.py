@@ -255,6 +255,17 @@ REFUSED = frozenset({Prevented.NO_CAPACITY, Prevented.PROBING, Prevented.SPREAD}
 SELF_ENDING = frozenset({Prevented.OPEN_SERIAL, Prevented.BUSY})
 """Obstacles that end without a person and without other work on the fleet."""
 
+BEHIND_OTHERS = frozenset(
+    {
+        Prevented.AVAILABILITY,
+        Prevented.BUDGET,
+        Prevented.ROLLOUT_STEP,
+        Prevented.OTHER_ZONE,
+        Prevented.QUORUM,
+    }
+)
+"""Waits that end only when the work on another VM does."""
+
 OUTAGES = frozenset({Prevented.MELTDOWN, Prevented.ZONE_SUSPECT})
 """Obstacles that last while many VMs of the fleet, or of a zone, do not serve."""
 

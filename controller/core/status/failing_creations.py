@@ -40,6 +40,17 @@ def recorded_refusals(observed: Observed) -> tuple[UnavailableOffering, ...]:
     return (*current.unavailable, *current.half_open)
 
 
+def creations_keep_failing(observed: Observed) -> bool:
+    """Whether several creations have failed, and none has succeeded since."""
+    refusals = recorded_refusals(observed)
+    return sum(refusal.failures for refusal in refusals) > 1 and not _has_new_vm(observed, refusals)
+
+
+def _has_new_vm(observed: Observed, refusals: Sequence[UnavailableOffering]) -> bool:
+    """A VM that was created since the last failure, of whichever size and wherever, is progress."""
+    return unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals)))
+
+
 def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | None:
     """Return the size and place that have long had no capacity, unless a plan tries something else or nothing."""
     full = next(filter(_is_long_full, recorded_refusals(observed)), None)
@@ -76,8 +87,7 @@ def find_retried_refusal(context: PlanningContext, plan: Plan) -> UnavailableOff
     ]
     if not (lasting and only_creates(plan)) or _may_try_another_size(context, plan, refusals):
         return None
-    # A VM that was created since, of whichever size and wherever, is progress.
-    if unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals))):
+    if _has_new_vm(observed, refusals):
         return None
     attempts = _refusals_of_attempts(observed, plan, lasting, _around_attempts(context, plan))
     if attempts:

@@ -27,13 +27,17 @@ from controller.core.model.disruptions import Stage
 from controller.core.model.existing_set import as_it_exists, unchangeable
 from controller.core.model.phrases import counted, some
 from controller.core.model.pools import read_pools
-from controller.core.model.reasons import REPAIRS, SELF_ENDING, Prevented, Reason
+from controller.core.model.reasons import BEHIND_OTHERS, REPAIRS, SELF_ENDING, Prevented, Reason
 from controller.core.model.roles import members_in
 from controller.core.model.steps import Install, Sweep, Tag
-from controller.core.model.tags import REPLACES, WARM
+from controller.core.model.tags import WARM
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.rollout import rollout_notes
-from controller.core.status.failing_creations import lack_of_capacity, recorded_refusals
+from controller.core.status.failing_creations import (
+    creations_keep_failing,
+    lack_of_capacity,
+    recorded_refusals,
+)
 from controller.spec.values import Action, DeletionPolicy
 from providers.base import PowerState
 
@@ -64,16 +68,6 @@ _OUTSIDE_SOURCES = frozenset(
     }
 )
 _REQUESTS = frozenset({Reason.ASKED, Reason.OPERATION})
-_BEHIND_OTHERS = frozenset(
-    {
-        Prevented.AVAILABILITY,
-        Prevented.BUDGET,
-        Prevented.ROLLOUT_STEP,
-        Prevented.OTHER_ZONE,
-        Prevented.QUORUM,
-    }
-)
-"""Waits that end only when the work on another VM does."""
 
 _NEEDS_PERSON = {
     Phase.STOPPED: ("InstancesStopped", "is stopped", "are stopped"),
@@ -305,17 +299,10 @@ def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mi
     first = min(stuck, key=lambda work: work.stage is Stage.PENDING, default=None)
     if first and first.waits:
         is_pending_in_place = first.stage is Stage.PENDING and first.action is not Action.REPLACE
-        # After repeated refusals, the other work may be attempts without an end, until it has its additional VM.
-        keeps_failing = sum(refusal.failures for refusal in recorded_refusals(observed)) > 1
-        keeps_failing &= not _has_additional_vm(observed)
+        # While creations fail, the other work may be attempts without an end.
+        ends_with_vm = is_pending_in_place and not creations_keep_failing(observed)
         stall = _stall_of(first, first.waits, observed.observed_at)
-        yield replace(stall, ends_with_vm=is_pending_in_place and not keeps_failing)
-
-
-def _has_additional_vm(observed: Observed) -> bool:
-    """Whether a VM runs that was created for work on another one, which still exists."""
-    names = {vm.name for vm in observed.owned}
-    return any(vm.is_normal and vm.instance.tags.get(REPLACES) in names for vm in observed.owned)
+        yield replace(stall, ends_with_vm=ends_with_vm)
 
 
 def _in_shrinking_pools(fleet: Fleet, observed: Observed, plan: Plan) -> set[str]:
@@ -342,7 +329,7 @@ def _may_be_moved(observed: Observed, plan: Plan) -> set[str]:
     if not pools or recorded_refusals(observed):
         return set()
     waiting = (work for work in plan.disruptions if work.pool in pools)
-    return {work.instance for work in waiting if work.waits and work.waits.reason in _BEHIND_OTHERS}
+    return {work.instance for work in waiting if work.waits and work.waits.reason in BEHIND_OTHERS}
 
 
 def _without_progress(observed: Observed, plan: Plan) -> Iterator[Mismatch]:
@@ -487,7 +474,7 @@ def _stays_behind(work: Disruption, *, is_stuck: bool) -> bool:
     A paused rollout completes the replacements that have begun, but takes no step. One that is stuck does neither.
     """
     awaited = work.waits.reason if work.waits else None
-    if awaited not in _BEHIND_OTHERS:
+    if awaited not in BEHIND_OTHERS:
         return awaited is Prevented.SUSPENDED
     return is_stuck or work.stage is Stage.PENDING or awaited is Prevented.ROLLOUT_STEP
 

@@ -358,6 +358,20 @@ def test_hung_creations_hide_no_waiting_restart() -> None:
     web.until(lambda: web.stalled == "Quorum", 90)
 
 
+def test_earlier_refusals_stall_no_waiting_restart() -> None:
+    """After refusals from before the last new VM, a restart that two voters cannot afford stalls only when other work has ended."""
+    web = RunningFleet(replicas=2, quorum={"zoneLossSafe": "Warn"})
+    refusals = CreationFault(CreationOutcome.ALLOCATION_FAILED, 2, at=web.region.clock.elapsed)
+    web.scenario(creations=(refusals,))
+    web.ask(vm(2))
+    web.converge()
+    assert tags.UNAVAILABLE_SIZES in web.tags
+    web.ask(vm(1))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [max(web.vms)]}])
+    assert stall_before(web, lambda: vm(1) in web.names("delete")) is None
+    web.until(lambda: web.stalled == "Quorum")
+
+
 def test_warm_vm_may_take_a_place() -> None:
     """A stopped VM stalls its fleet only when the warm pool is filled, beginning with the creation."""
     web = warm_fleet()
