@@ -138,7 +138,8 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     draft.warm_pool = None
     approval = None if obstacle else needed_approval(context)
     finished = with_companions(context, plan_assembly.finish(context, draft, approval))
-    if goes_on(finished, now):
+    continues = goes_on(finished, now)
+    if continues:
         finished = rollout_notes.without_stuck(context, finished)
 
     def context_without(gone: Collection[str]) -> PlanningContext:
@@ -155,7 +156,9 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
         retried_refusal=find_retried_refusal(context, finished) if mode is Mode.NORMAL else None,
-        surplus_is_leaving=surplus_is_leaving(context, finished, context_without),
+        surplus_is_leaving=surplus_is_leaving(
+            context, finished, context_without, continues=continues
+        ),
         # Other plans ask for no approval, which must not end the wait for one.
         scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",
         hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),

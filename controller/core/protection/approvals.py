@@ -15,7 +15,7 @@ from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import SELF_ENDING, Prevented
+from controller.core.model.reasons import BEHIND_OTHERS, SELF_ENDING
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -93,10 +93,12 @@ def surplus_is_leaving(
     context: PlanningContext,
     plan: Plan,
     context_without: Callable[[Collection[str]], PlanningContext],
+    *,
+    continues: bool = False,
 ) -> bool:
     """Whether an approval is asked for only because of VMs that leave without one: failed creations, and those for a quarantine.
 
-    ``context_without`` returns the input that the plan would have if some VMs were gone.
+    ``context_without`` returns the input that the plan would have if some VMs were gone. ``continues``: work on the fleet goes on.
     """
     if not (plan.approval and plan.awaits_approval and 0 < plan.desired < plan.observed):
         return False
@@ -110,7 +112,7 @@ def surplus_is_leaving(
         if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
         if vm.name not in kept and context.pools[vm.name].wanted.desired
     }
-    going |= _entering_quarantine(context, plan)
+    going |= _entering_quarantine(context, plan, continues=continues)
     if not going:
         return False
     after = context_without(going)
@@ -119,8 +121,8 @@ def surplus_is_leaving(
     return not (needed_approval(after) or (is_lasting and requested_removal(after)))
 
 
-def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
-    """Return the VMs whose drain for a quarantine goes on. One that takes long may have requests that keep failing."""
+def _entering_quarantine(context: PlanningContext, plan: Plan, *, continues: bool) -> set[str]:
+    """Return the VMs whose drain for a quarantine goes on, or follows work that does. One that takes long may have requests that keep failing."""
     if read_only_lock(context.fleet.ref.id, context.observed.locks):
         return set()  # The scale set cannot record a quarantine.
     entries = read_entries(context.observed)
@@ -130,14 +132,12 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
         if record.key in entries and record.action is Action.DRAIN
         if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
     }
-    # The turn of its zone comes when the VMs of another one have been created.
-    is_creating = bool(plan.creates or plan.creating)
     return in_time & {
         work.instance
         for work in plan.disruptions
         if work.waits is None
         or (work.stage is Stage.DRAINING and not work.needs_person)
-        or (work.waits.reason is Prevented.OTHER_ZONE and is_creating)
+        or (work.waits.reason in BEHIND_OTHERS and continues)
     }
 
 

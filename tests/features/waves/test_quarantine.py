@@ -283,6 +283,19 @@ def test_quarantine_makes_room_for_an_adoption() -> None:
     assert (web.stalled, web.sent("create", "delete")) == (None, [])
 
 
+def test_quarantine_behind_a_replacement_makes_room() -> None:
+    """A quarantine that waits for the drain of a replaced VM also spares the fleet the stall for an adoption."""
+    web = RunningFleet(drain={"timeoutMinutes": 5})
+    web.missing = 1
+    web.ask(vm(2))
+    web.until(lambda: web.sent("drain"))
+    create_by_hand(web, "db1", "1", {})
+    request_quarantine(web, vm(1), hours=48)
+    web.edit(adopt=["db1"])
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None
+
+
 def test_quarantine_elsewhere_makes_no_room() -> None:
     """The pass that adopts a VM into a full pool asks for the approval, although a quarantine will leave room in another pool."""
     web = RunningFleet(**pools(a=2, b=2), drain={"timeoutMinutes": 5})
