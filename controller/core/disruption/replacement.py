@@ -57,6 +57,8 @@ def advance_work(context: PlanningContext, draft: PlanDraft) -> None:
     works.sort(key=lambda work: _rank(context, work))
     advancer = _Advancer(Outcomes(context, draft), works)
     for work in works:
+        if not is_under_way(context, work.member, work.record):
+            advancer.count_new_notices()
         advancer.advance(work)
     advancer.gate.delete(advancer.deletions)
 
@@ -124,6 +126,13 @@ class _Advancer:
                 return Blocked(Prevented.AVAILABILITY, words)
             ledger = ledger.after(proposal)
         return None
+
+    def count_new_notices(self) -> None:
+        """Count the VMs as drained that this plan marks for a ``Preempt`` notice. Azure may evict them before the next pass."""
+        for candidate in marking.select(self._context).new:
+            if candidate.is_imminent and drain.is_needed(self._context, candidate.member):
+                drained = replace(candidate.proposal(Kind.DECIDED), action=Action.DRAIN)
+                self.gate.ledger = self.gate.ledger.after(drained)
 
     def advance(self, work: Work) -> None:
         """Take the next step for one VM, or record what it waits for."""

@@ -356,6 +356,21 @@ def test_restart_outlasts_a_notice(*, is_held: bool) -> None:
     assert (web.names("restart"), vm(2) in web.serving) == ([vm(2)], True)
 
 
+@pytest.mark.parametrize("action", [Action.DRAIN, Action.RESTART])
+def test_new_notice_counts_at_once(action: Action) -> None:
+    """The pass that first sees a notice does not drain the only other VM, which waits for the successor."""
+    web = SpotFleet(replicas=2, update={"maxSurge": 2})
+    web.missing = 1
+    web.ask(vm(1), action=action)
+    web.until(lambda: "Draining" in web.waits)
+    web.reporting = {vm(2): PREEMPT}
+    web.one_pass()
+    web.evict(vm(2))
+    assert web.serving == {vm(1)}
+    web.until(lambda: vm(1) in web.names("drain"))
+    assert web.serving == {vm(3)}
+
+
 @pytest.mark.parametrize("action", [Action.STOP, Action.DRAIN])
 def test_notice_deletes_no_wanted_vm(action: Action) -> None:
     """A VM that a person wants to keep stopped or drained is not deleted for a notice, although that request still waits."""
