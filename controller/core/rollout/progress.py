@@ -214,11 +214,6 @@ class Progress:
         return self.state is State.IDLE and self.is_new
 
     @property
-    def awaits_trial(self) -> bool:
-        """Whether later waves wait until a VM serves with an untried template."""
-        return self.is_untried and not self.needs_no_trial
-
-    @property
     def has_failed(self) -> bool:
         """Whether the template of the spec was rolled back, or the rollout was paused because its VMs failed."""
         by_failure = self.pause not in {None, Pause.ASKED, Pause.NEEDS_REPLACEMENT}

@@ -253,8 +253,7 @@ def _fleet_state(
     if why in {_ROLLING, _WAITING} or (why == _UNTRIED and halt in {_SUSPENDED, _FROZEN}):
         why = halt or why
     elif why == _UNTRIED:
-        untried = {key for key, entry in progress.items() if entry.awaits_trial}
-        why = _UNUSED if _asleep(fleet, tags, untried, now) == _UNUSED else why
+        why = _UNUSED if _asleep(fleet, tags, _untried(fleet, progress), now) == _UNUSED else why
     # The edit that the others have got may be in the spec that is not accepted.
     why = why or _FROZEN * fleet.is_frozen
     return FleetRolloutState(fleet, wave, why, tags, record, progress, halt)
@@ -313,9 +312,21 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
     )
     if waits or is_edited(fleet, progress):
         return _WAITING
-    # The entry of a removed pool stays with its VMs, and nothing can prove it any more.
-    in_spec = (progress.get(key_of_pool(pool.name)) for pool in fleet.pools)
-    return _UNTRIED if any(one and one.awaits_trial for one in in_spec) else ""
+    return _UNTRIED if _untried(fleet, progress) else ""
+
+
+def _untried(fleet: Fleet, progress: Mapping[str, Progress]) -> set[str]:
+    """Return the keys of the pools in which a VM has yet to serve. A suspended fleet does not record that a pool has got a place.
+
+    The entry of a removed pool stays with its VMs, and nothing can prove it any more.
+    """
+    entries = ((pool, progress.get(key_of_pool(pool.name))) for pool in fleet.pools)
+    return {
+        entry.key
+        for pool, entry in entries
+        if entry and entry.is_untried
+        if not entry.needs_no_trial or (fleet.suspended and pool.count)
+    }
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:

@@ -313,9 +313,9 @@ def test_template_from_before_the_waves_stays_usable(*, has_waves: bool) -> None
     assert world.images("prod") == [NEW], world.reports["prod"].plan.notes
 
 
-def _new_pool(world: ManyFleets, image: str, count: int) -> None:
+def _new_pool(world: ManyFleets, image: str, count: int, **spec: object) -> None:
     added = pools(image, new=count)["pools"][0] | {"sizes": ["Standard_E2s_v5"]}
-    world.edit("dev", pools=[*pools(old=1)["pools"], added])
+    world.edit("dev", pools=[*pools(old=1)["pools"], added], **spec)
     world.run(2)
 
 
@@ -326,6 +326,14 @@ def test_pool_that_was_added_empty() -> None:
     for count in (0, 1):
         _new_pool(world, BROKEN, count)
     _assert_prod_waits(world)
+
+
+def test_empty_pool_of_a_suspended_fleet() -> None:
+    """A pool that was added without VMs also holds later waves if it gets replicas while no pass can record that."""
+    world = ManyFleets(DEV_FIRST, ENVS, **pools(old=1))
+    _new_pool(world, BROKEN, 0)
+    _new_pool(world, BROKEN, 1, suspend=True)
+    _assert_prod_waits(world, "suspended: dev")
 
 
 @pytest.mark.parametrize("counts", [(0,), (0, 1), (0, 1, 0)])
