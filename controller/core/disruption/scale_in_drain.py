@@ -14,6 +14,7 @@ from controller.core.disruption.candidate import Candidate
 from controller.core.disruption.disruption_records import DisruptionRecord, key_of
 from controller.core.disruption.hung import drain_start
 from controller.core.disruption.outcome import Outcomes
+from controller.core.disruption.spot_notices import about_to_be_evicted
 from controller.core.disruption.work import is_committed
 from controller.core.gate.steps import instead_of_deletion
 from controller.core.model.availability import Answer
@@ -33,7 +34,7 @@ _REASONS = frozenset({Reason.SCALE_IN, Reason.POOL_REMOVED})
 _LEAST_HEALTHY_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 _NO_ROOM = Blocked(Prevented.BUDGET, "only a few VMs are drained at a time")
 _ONE_VOTER = Blocked(Prevented.QUORUM, "only one voter may change at a time")
-_RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get their connections back first")
+_RETURNING = Blocked(Prevented.AVAILABILITY, "other VMs must get connections first")
 _SWITCHING_OFF = Blocked(Prevented.IN_PROGRESS, "a person is switching it off")
 
 
@@ -78,9 +79,13 @@ def _order(context: PlanningContext, name: str) -> tuple[int, bool]:
 
 
 def _short_pools(context: PlanningContext, leaving: Collection[str]) -> set[str | None]:
-    """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back."""
+    """Return the pools, and None for the fleet, that can do without the chosen VMs only when others have their traffic back.
+
+    A VM that is about to be evicted counts as drained already.
+    """
     staying = [one.name for one in context.by_phase.active if one.name not in leaving]
     drained = {name for name, record in context.disruption_records.items() if record.has_no_traffic}
+    drained |= about_to_be_evicted(context)
     serving: Counter[str | None] = Counter()
     returning: set[str | None] = set()
     for name in (one for one in staying if context.serving[one] is Answer.YES):

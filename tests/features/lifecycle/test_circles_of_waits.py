@@ -566,7 +566,7 @@ def test_scale_in_names_the_failing_cancel() -> None:
     for replicas, scale_in in ((3, only_one_of_its_zone), (4, None), (3, None)):
         web.edit(replicas=replicas, scaleIn=scale_in)
         web.run(4)
-    assert "other VMs must get their connections back first" in web.said
+    assert "other VMs must get connections first" in web.said
     assert web.stalled == "DrainStuck"
 
 

@@ -371,6 +371,23 @@ def test_new_notice_counts_at_once(action: Action) -> None:
     assert web.serving == {vm(3)}
 
 
+@pytest.mark.parametrize("passes", [1, 2, 3])
+def test_scale_in_waits_for_an_eviction(passes: int) -> None:
+    """A scale-in does not drain its VM while the only other one is about to be evicted."""
+    web = SpotFleet(replicas=2)
+    web.edit(replicas=1)
+    web.one_pass()
+    (victim,) = web.disruption_records
+    (other,) = web.serving - {victim}
+    web.reporting = {other: PREEMPT}
+    for _ in range(passes):
+        web.one_pass()
+    web.evict(other)
+    assert web.serving == {victim}
+    web.converge()
+    assert web.serving == {victim}
+
+
 @pytest.mark.parametrize("action", [Action.STOP, Action.DRAIN])
 def test_notice_deletes_no_wanted_vm(action: Action) -> None:
     """A VM that a person wants to keep stopped or drained is not deleted for a notice, although that request still waits."""
