@@ -51,7 +51,7 @@ from controller.core.migration import planning as migration
 from controller.core.model.interventions import with_interventions
 from controller.core.placement import subnet_choice
 from controller.core.protection import admission, managed_locks, takeover
-from controller.core.protection.approvals import needed_approval, surplus_is_leaving
+from controller.core.protection.approvals import needed_approval
 from controller.core.protection.limits import is_observe_only
 from controller.core.rollout import member_tags, rollout_notes, sources, versions
 from controller.core.scaling import (
@@ -67,6 +67,7 @@ from controller.core.stateful import refusals
 from controller.core.stateful import scaling as slot_scaling
 from controller.core.status.failing_creations import find_retried_refusal
 from controller.core.status.lasting_waits import find_lasting_wait, goes_on
+from controller.core.status.needless_approval import surplus_is_leaving
 from controller.core.warm_pool import deallocation, starting
 from controller.core.warm_pool import planning as warm_pools
 from controller.core.zone_loss import planning as zone_loss
@@ -138,8 +139,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
     draft.warm_pool = None
     approval = None if obstacle else needed_approval(context)
     finished = with_companions(context, plan_assembly.finish(context, draft, approval))
-    continues = goes_on(finished, now)
-    if continues:
+    if goes_on(finished, now):
         finished = rollout_notes.without_stuck(context, finished)
 
     def context_without(gone: Collection[str]) -> PlanningContext:
@@ -156,9 +156,7 @@ def plan(fleet: Fleet, observed: Observed, memory: Memory, now: datetime) -> Pla
         finished,
         lasting_wait=find_lasting_wait(context, finished) if mode is Mode.NORMAL else None,
         retried_refusal=find_retried_refusal(context, finished) if mode is Mode.NORMAL else None,
-        surplus_is_leaving=surplus_is_leaving(
-            context, finished, context_without, continues=continues
-        ),
+        surplus_is_leaving=surplus_is_leaving(context, finished, context_without),
         # Other plans ask for no approval, which must not end the wait for one.
         scaled_in=finished.scaled_in if mode in Mode.NORMAL | Mode.DELETING else "",
         hash=plan_hash.plan_hash(context, finished.steps, finished.companions.steps),

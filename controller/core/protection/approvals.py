@@ -10,12 +10,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import has_open_edit, read_counts
 from controller.core.context.planning_context import once_per_context
-from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
-from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
-from controller.core.model.availability import Phase, classify
-from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import BEHIND_OTHERS, SELF_ENDING
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -32,18 +27,17 @@ from controller.core.protection.limits import (
     APPROVAL_SHARE_PERCENT,
     is_large_deletion,
 )
-from controller.core.protection.locks import read_only_lock
 from controller.core.protection.requested_removal import (
     evicted_of_emptied_pools,
     requested_removal,
     size_before,
     unused_successors,
 )
-from controller.spec.values import Action, Direction
+from controller.spec.values import Direction
 from providers.moved import forward
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
+    from collections.abc import Mapping
     from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
@@ -87,58 +81,6 @@ def is_scale_in_unapproved(context: PlanningContext) -> bool:
     """Whether surplus VMs, or those of a fleet that is to be deleted, wait for an approval."""
     needed = needed_approval(context)
     return needed is not None and needed.holds_scale_in and not needed.given
-
-
-def surplus_is_leaving(
-    context: PlanningContext,
-    plan: Plan,
-    context_without: Callable[[Collection[str]], PlanningContext],
-    *,
-    continues: bool = False,
-) -> bool:
-    """Whether an approval is asked for only because of VMs that leave without one: failed creations, and those for a quarantine.
-
-    ``context_without`` returns the input that the plan would have if some VMs were gone. ``continues``: work on the fleet goes on.
-    """
-    if not (plan.approval and plan.awaits_approval and 0 < plan.desired < plan.observed):
-        return False
-    kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
-    if not plan.held:
-        # The approval would delete nothing, and what keeps a failed creation is reported itself.
-        kept -= {blocked.instance for blocked in plan.obstacles}
-    going = {
-        vm.name
-        for vm in context.by_phase.failed
-        if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
-        if vm.name not in kept and context.pools[vm.name].wanted.desired
-    }
-    going |= _entering_quarantine(context, plan, continues=continues)
-    if not going:
-        return False
-    after = context_without(going)
-    # This plan records the wait. Except for an adoption, that outlasts smaller numbers.
-    is_lasting = not adoption.surplus(context) or context.observed.others
-    return not (needed_approval(after) or (is_lasting and requested_removal(after)))
-
-
-def _entering_quarantine(context: PlanningContext, plan: Plan, *, continues: bool) -> set[str]:
-    """Return the VMs whose drain for a quarantine goes on, or follows work that does. One that takes long may have requests that keep failing."""
-    if read_only_lock(context.fleet.ref.id, context.observed.locks):
-        return set()  # The scale set cannot record a quarantine.
-    entries = read_entries(context.observed)
-    in_time = {
-        name
-        for name, record in context.disruption_records.items()
-        if record.key in entries and record.action is Action.DRAIN
-        if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
-    }
-    return in_time & {
-        work.instance
-        for work in plan.disruptions
-        if work.waits is None
-        or (work.stage is Stage.DRAINING and not work.needs_person)
-        or (work.waits.reason in BEHIND_OTHERS and continues)
-    }
 
 
 def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:

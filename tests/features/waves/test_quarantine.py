@@ -17,10 +17,11 @@ from controller.core.scaling.deletion_check import confirm_victims
 from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
-from providers.base import LockLevel, SingleDelete
+from providers.base import Health, LockLevel, SingleDelete
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -294,6 +295,16 @@ def test_quarantine_behind_a_replacement_makes_room() -> None:
     web.edit(adopt=["db1"])
     web.until(lambda: web.stalled or web.last.converged)
     assert web.stalled is None
+
+
+def test_quarantine_without_a_turn_makes_no_room() -> None:
+    """The approval is asked for if the drain waits for VMs that nothing brings back."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.missing = 3
+    for serial in (2, 3):
+        set_health(web, vm(serial), Health.UNHEALTHY)
+    web.run(30)
+    assert web.stalled == "ApprovalNeeded"
 
 
 def test_quarantine_elsewhere_makes_no_room() -> None:

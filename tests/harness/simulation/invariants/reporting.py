@@ -13,10 +13,9 @@ from controller.core.lifecycle.extensions import has_health_extension
 from controller.core.model.availability import Phase, classify, is_surely_off
 from controller.core.model.conditions import ConditionStatus
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import BEHIND_OTHERS, Prevented
+from controller.core.model.reasons import Prevented
 from controller.core.model.steps import Sweep
 from controller.core.model.tags import ADOPTED, LEAVING, PAUSE, POOL, REPLACES, SUBSTITUTE_FOR
-from controller.core.status.lasting_waits import goes_on
 from providers.base import Health, PowerState
 
 if TYPE_CHECKING:
@@ -238,7 +237,15 @@ def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
         if record.first_drained_at and record.first_drained_at <= long_ago
     }
     # Its turn comes when the work on other VMs is done. I37 finds a fleet that has stopped.
-    passing = BEHIND_OTHERS if goes_on(plan, observed.observed_at) else ()
+    is_busy = any(step not in plan.held for step in _changes(plan)) or any(
+        (
+            plan.creating,
+            plan.deleting,
+            plan.awaits_start,
+            *(work.is_in_flight for work in plan.disruptions),
+        )
+    )
+    passing = {Prevented.AVAILABILITY, Prevented.BUDGET, Prevented.OTHER_ZONE} if is_busy else ()
     moving = (
         work
         for work in plan.disruptions

@@ -1,0 +1,83 @@
+"""Finds an approval that nobody has to give, because the surplus leaves by itself. The fleet is not stalled for it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.disruption.quarantine_record import read_entries
+from controller.core.lifecycle import adoption
+from controller.core.model.availability import Phase, classify
+from controller.core.model.disruptions import Stage
+from controller.core.model.reasons import BEHIND_OTHERS, SELF_ENDING
+from controller.core.protection.approvals import needed_approval
+from controller.core.protection.locks import read_only_lock
+from controller.core.protection.requested_removal import requested_removal
+from controller.core.status.failing_creations import creations_keep_failing
+from controller.core.status.lasting_waits import goes_on
+from controller.spec.values import Action
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.steps import Plan
+
+
+def surplus_is_leaving(
+    context: PlanningContext,
+    plan: Plan,
+    context_without: Callable[[Collection[str]], PlanningContext],
+) -> bool:
+    """Whether an approval is asked for only because of VMs that leave without one: failed creations, and those for a quarantine.
+
+    ``context_without`` returns the input that the plan would have if some VMs were gone.
+    """
+    if not (plan.approval and plan.awaits_approval and 0 < plan.desired < plan.observed):
+        return False
+    kept = {blocked.instance for blocked in plan.blocked if blocked.reason not in SELF_ENDING}
+    if not plan.held:
+        # The approval would delete nothing, and what keeps a failed creation is reported itself.
+        kept -= {blocked.instance for blocked in plan.obstacles}
+    going = {
+        vm.name
+        for vm in context.by_phase.failed
+        if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
+        if vm.name not in kept and context.pools[vm.name].wanted.desired
+    }
+    going |= _entering_quarantine(context, plan)
+    if not going:
+        return False
+    after = context_without(going)
+    # This plan records the wait. Except for an adoption, that outlasts smaller numbers.
+    is_lasting = not adoption.surplus(context) or context.observed.others
+    return not (needed_approval(after) or (is_lasting and requested_removal(after)))
+
+
+def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
+    """Return the VMs whose drain for a quarantine goes on, or follows work that does. One that takes long may have requests that keep failing."""
+    if read_only_lock(context.fleet.ref.id, context.observed.locks):
+        return set()  # The scale set cannot record a quarantine.
+    entries = read_entries(context.observed)
+    in_time = {
+        name
+        for name, record in context.disruption_records.items()
+        if record.key in entries and record.action is Action.DRAIN
+        if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
+    }
+    continues = _goes_on_without_approval(context, plan)
+    return in_time & {
+        work.instance
+        for work in plan.disruptions
+        if work.waits is None
+        or (work.stage is Stage.DRAINING and not work.needs_person)
+        or (work.waits.reason in BEHIND_OTHERS and continues)
+    }
+
+
+def _goes_on_without_approval(context: PlanningContext, plan: Plan) -> bool:
+    """Whether a fleet goes on by more than the deletions that wait for an approval, and creations that keep failing."""
+    held = plan.held
+    unheld = replace(plan, steps=tuple(step for step in plan.steps if step not in held))
+    return goes_on(unheld, context.now) and not creations_keep_failing(context.observed)
