@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.disruption.disruption_records import records_by_name
+from controller.core.disruption.disruption_records import records_by_name, without_traffic
 from controller.core.disruption.pace import read_pace
 from controller.core.model.availability import Phase, classify
 from controller.core.model.serials import number_of
@@ -42,7 +42,7 @@ def as_before_drains(observed: Observed, now: datetime) -> Observed:
 def find_closed(observed: Observed, now: datetime) -> set[str]:
     """Return the unhealthy VMs whose probe may fail only because of a drain hook."""
     unhealthy = [vm for vm in observed.abnormal if classify(vm.instance, now) is Phase.UNHEALTHY]
-    listed = dict(read_pace(observed).closing) if unhealthy else {}
+    listed = read_closing(observed) if unhealthy else {}
     records = records_by_name(observed) if listed else {}
     return {
         vm.name
@@ -50,6 +50,13 @@ def find_closed(observed: Observed, now: datetime) -> set[str]:
         if number_of(vm) in listed and can_close(records.get(vm.name))
         if now < reopens_by(observed, vm, now)
     }
+
+
+def read_closing(observed: Observed) -> dict[int, datetime | None]:
+    """Return the VMs whose probe a hook may make fail, with when ``Cancel`` was done. After a loss of tags, the backend pools show them."""
+    drained = observed.maybe_drained and observed.maybe_drained & without_traffic(observed)
+    unlisted = (number_of(vm) for vm in observed.owned if vm.name in drained)
+    return dict.fromkeys(unlisted) | dict(read_pace(observed).closing)
 
 
 def can_close(record: DisruptionRecord | None) -> bool:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from controller.core.disruption import actions, drain, late_stops, marking, operations, times
 from controller.core.disruption.candidate import Candidate, Effect, present_records
 from controller.core.disruption.causes import find_candidates
+from controller.core.disruption.closed_vms import read_closing
 from controller.core.disruption.disruption_records import (
     DisruptionRecord,
     format_records,
@@ -136,7 +137,7 @@ def end_only(outcomes: Outcomes, members: Iterable[Member]) -> None:
     left = (changed.get(one.key, one) for one in read_records(context.observed))
     records = late_stops.with_late_stops_undone(context, [record for record in left if record])
     pace, watched = read_pace(context.observed), late_stops.watched_after(context, records)
-    closing = tuple(times.closing_after(context, records, dict(pace.closing)))
+    closing = tuple(times.closing_after(context, records, read_closing(context.observed)))
     if (after := times.fitting(replace(pace, undrained=watched, closing=closing))) != pace:
         outcomes.draft.records[tags.DISRUPTIONS] = after.text
     text = format_records(records)

@@ -74,7 +74,7 @@ def new_tag_value(
         may_have_stopped_traffic=drain_hooks.may_have_stopped_traffic(context, records),
         undrained=late_stops.watched_after(context, records),
         cancelling=_cancelling(context, records, dict(before.cancelling)),
-        closing=tuple(closing_after(context, records, dict(before.closing))),
+        closing=tuple(closing_after(context, records, closed_vms.read_closing(context.observed))),
     )
     if given_up := _moves_given_up(context, records):
         pace = pace.without_marked(given_up)

@@ -417,6 +417,33 @@ def test_slow_cancel_after_lost_tags(go_on: str) -> None:
     assert (web.names("delete"), vm(1) in web.serving) == ([], True)
 
 
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_failing_cancel_after_lost_tags(go_on: str) -> None:
+    """After a loss of tags, a VM that the load balancer shows as drained is not repaired because `Cancel` fails to reopen it."""
+    web = ClosingFleet(repair={"graceMinutes": 3, "actions": ["Replace"]})
+    web.edit(replicas=2)
+    web.close_first_vm()
+    web.cancel = HookResult.FAILED
+    web.write_tags({})
+    web.edit(replicas=3)
+    getattr(web, go_on)(30)
+    assert (web.sent("create", "delete"), web.stalled) == ([], "DrainStuck")
+    web.cancel = HookResult.DONE
+    web.converge()
+    assert web.serving == {vm(1), vm(2), vm(3)}
+
+
+def test_dead_drained_vm_after_lost_tags() -> None:
+    """A drained VM that stays dead after a loss of tags and `Cancel` is replaced."""
+    web = ClosingFleet(repair={"graceMinutes": 3, "actions": ["Replace"]})
+    web.skip(60)
+    web.ask(vm(1), action=Action.DRAIN)
+    web.close_first_vm()
+    web.region.make_unhealthy(vm(1))
+    web.write_tags({})
+    web.until(lambda: web.names("delete") == [vm(1)], 30)
+
+
 def test_dead_vm_among_many_pending_cancels() -> None:
     """After a loss of tags, single passes replace a dead VM although `Cancel` stays pending for more VMs than the tag can list."""
     web = ClosingFleet(replicas=9, repair={"graceMinutes": 5, "actions": ["Replace"]})
