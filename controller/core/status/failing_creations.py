@@ -12,6 +12,7 @@ from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.model import unavailable_offerings
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REFUSED, Reason
+from controller.core.model.serials import serial_of
 from controller.core.model.steps import Create
 from controller.core.model.unavailable_offerings import (
     HUNG,
@@ -26,6 +27,7 @@ from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Observed, UnavailableOffering
@@ -48,7 +50,21 @@ def creations_keep_failing(observed: Observed) -> bool:
 
 def _has_new_vm(observed: Observed, refusals: Sequence[UnavailableOffering]) -> bool:
     """A VM that was created since the last failure, of whichever size and wherever, is progress."""
-    return unavailable_offerings.has_new_vm(observed.managed, max(map(last_failure, refusals)))
+    failed_at = max(map(last_failure, refusals))
+    is_present = unavailable_offerings.has_new_vm(observed.managed, failed_at)
+    return is_present or _was_created_and_deleted(observed, failed_at)
+
+
+def _was_created_and_deleted(observed: Observed, since: datetime) -> bool:
+    """Whether the last VM was requested after the last failure on record, and has come and gone."""
+    serials, requested_at = observed.serials, observed.reserved_at
+    if (
+        serials is None
+        or serials.floor < serials.next
+        or not (requested_at and requested_at > since)
+    ):
+        return False
+    return all(serial_of(vm.name) != serials.next - 1 for vm in observed.members)
 
 
 def lack_of_capacity(observed: Observed, plan: Plan) -> UnavailableOffering | None:

@@ -477,6 +477,22 @@ def test_running_vm_ends_lack_of_capacity() -> None:
     assert web.stalled is None
 
 
+def test_deleted_vm_ends_lack_of_capacity() -> None:
+    """Refusals from before a VM that ran do not stall the next replacement, although that VM is gone."""
+    web = Web(replicas=1, update=quick(0))
+    web.edit(placement={"zones": [web.vms[vm(1)].zone]})
+    web.fill(web.vms[vm(1)].zone, room=1)
+    web.edit(replicas=2)
+    web.until(lambda: "times in a row" in web.said)
+    web.edit(placement={"zones": ["1", "2", "3"]})
+    web.converge()
+    web.edit(replicas=1, scaleIn={"age": "Newest"})
+    web.converge()
+    web.skip(10)
+    web.edit(NEW)
+    assert web.stalls_of_single_passes(1) == [None]
+
+
 def test_removed_pool_behind_an_approved_scale_in() -> None:
     """A removed pool stalls its fleet when there is a token to approve, and not while an approved scale-in waits for jobs."""
     web = WorkerFleet(**pools(jobs=13, blue=1))
