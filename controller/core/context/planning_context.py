@@ -244,6 +244,11 @@ class PlanningContext:
         )
 
     @property
+    def unclaimed_in_pools(self) -> list[Member]:
+        """The ``unclaimed`` VMs that take a place in a pool of the spec."""
+        return [member for member in self.unclaimed if member.name in self.pools]
+
+    @property
     def marked_for_scale_in(self) -> set[str]:
         """The VMs whose drain a scale-in has begun. It prefers them."""
         records = self.disruption_records.items()

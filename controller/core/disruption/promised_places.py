@@ -535,7 +535,9 @@ def _awaited(
     # A VM whose successor is placed again counts in its own place, and that successor nowhere.
     originals = [member for member in waiting if member.name in successors]
     unplaced = _count(context, (successors[member.name] for member in originals))
-    counts = _lasting(context) + _count(context, originals) - unplaced
+    # A VM that has lost its tags is still in its place, which may look vacant.
+    untagged = _count(context, context.unclaimed_in_pools) - _vacancies(context)
+    counts = _lasting(context) + untagged + _count(context, originals) - unplaced
     unproven = [
         (*_place(context, member), context.topology.domain_of(successor))
         for member in context.by_phase.active

@@ -309,9 +309,21 @@ def _present(context: PlanningContext, active: Sequence[Member]) -> dict[str, Co
 
 
 def _lasting(context: PlanningContext, pool: Pool, active: Sequence[Member]) -> Counter[str]:
-    """Count the VMs of a pool by domain, with those that are being restarted in place of their substitutes."""
-    staying = kept_promises.after_restarts(context, pool, active)
-    return context.domains(context.members_of(pool, staying))
+    return context.domains(context.members_of(pool, _with_places(context, pool, active)))
+
+
+def _with_places(
+    context: PlanningContext, pool: Pool, counted: Sequence[Member]
+) -> Sequence[Member]:
+    """Return the ``counted`` VMs as the spread of a pool sees them.
+
+    Those that are being restarted take the places of their substitutes, and those that have lost their tags the empty ones.
+    """
+    staying = kept_promises.after_restarts(context, pool, counted)
+    if not context.unclaimed:
+        return staying
+    empty = max(0, pool.count - len(context.members_of(pool, staying)))
+    return (*staying, *context.members_of(pool, context.unclaimed)[:empty])
 
 
 def _new_round(
@@ -406,9 +418,11 @@ def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolCha
     blocked = block_unclaimed(beside, waiting)
     if waiting == missing:
         present = context.domains(context.members_of(pool, current.active))
-        return PoolChange(pool, present, present, blocked=(blocked,))
+        return PoolChange(pool, current.after[pool.name], present, blocked=(blocked,))
     change = _grow(current, pool, missing - waiting)
-    return replace(change, blocked=(*change.blocked, blocked))
+    # The skew that a plan reports is that of the managed VMs.
+    reachable = change.reachable - context.domains(beside)
+    return replace(change, reachable=reachable, blocked=(*change.blocked, blocked))
 
 
 def _shrink(current: _Round, pool: Pool, units: int) -> PoolChange:
@@ -584,9 +598,8 @@ def _place(
         return placement.place(request, units, current.budget)
     for change in current.changes:
         awaited = awaited.after(change.pool.name, change.placed.choices if change.placed else ())
-    lacking = (
-        pool.count - len(context.members_of(pool, current.active)) - len(before) - current.postponed
-    )
+    present = _lasting(context, pool, current.active).total()
+    lacking = pool.count - present - len(before) - current.postponed
     awaited = awaited.after(pool.name, before)
     return successor_places.place(request, units, current.budget, awaited, lacking)
 
@@ -594,7 +607,7 @@ def _place(
 def _layout_for_creation(current: _Round, pool: Pool, before: Sequence[PlacementChoice]) -> Layout:
     """Return the distribution of a pool, with the VMs that were placed ``before``."""
     context = current.context
-    staying = kept_promises.after_restarts(context, pool, current.active)
+    staying = _with_places(context, pool, current.active)
     layout = context.layout(pool, staying, current.others(pool))
     if context.decisions.replacing:
         # Of domains that are equal without the VMs that are being replaced, the one that is emptier until then comes first.
@@ -657,7 +670,7 @@ def _domain_room(current: _Round) -> dict[str, int]:
         deleted = deleted or set(leaving[:1])
     staying: Sequence[Member] = [one for one in current.active if one.name not in deleted]
     for pool in context.fleet.pools:
-        staying = kept_promises.after_restarts(context, pool, staying)
+        staying = _with_places(context, pool, staying)
     present = context.domains(staying)
     for change in current.changes:
         if change.placed:

@@ -158,7 +158,7 @@ class _Filler:
         """Place one VM in one of these domains. A slot returns to its own whatever the spread and the caps say."""
         context, pool = self._context, vacancy.pool
         is_free = domains == context.topology.eligible and not vacancy.inventory.zones
-        active = context.by_phase.active
+        active = (*context.by_phase.active, *context.unclaimed_in_pools)
         others = context.domains(one for one in active if context.pools[one.name] is not pool)
         others.update(cell.domain for name, cell in self._taken if name != pool.name)
         layout = context.layout(pool, active, others)
