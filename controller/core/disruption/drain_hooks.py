@@ -1,7 +1,7 @@
 """The hooks that have drained VMs, as recorded in ``evenkeel-disruptions``: ``@consul`` or ``@consul:41,57``.
 
-A drain is undone by the hooks that made it, also if the spec no longer has them: a warm VM stays drained for weeks. An entry
-applies to all drained VMs while the spec has its hook. Afterwards it lists those that are left, so that it ends with their drains.
+A drain is undone by the hooks that made it, also if the spec no longer has them: a warm or quarantined VM stays drained for weeks.
+An entry applies to all drained VMs while the spec has its hook. Afterwards it lists those that are left, and ends with their drains.
 """
 
 from __future__ import annotations
@@ -111,4 +111,5 @@ def _stored(context: PlanningContext) -> dict[str, set[str]]:
 
 def _drained(context: PlanningContext, records: Iterable[DisruptionRecord]) -> set[str]:
     keys = {record.key for record in records if record.has_no_traffic}
+    keys.update(map(key_of, context.observed.quarantined))
     return keys | roles.drained_warm_serials(context.observed)

@@ -444,6 +444,21 @@ def test_dead_drained_vm_after_lost_tags() -> None:
     web.until(lambda: web.names("delete") == [vm(1)], 30)
 
 
+def test_removed_hook_ends_its_quarantine() -> None:
+    """The hook that drained a VM for its quarantine gets `Cancel` at the end, although the spec no longer has it."""
+    web = ClosingFleet(repair={"graceMinutes": 3, "actions": ["Replace"]})
+    web.skip(60)
+    request_quarantine(web, vm(1), hours=48)
+    web.until(lambda: len(web.serving - {vm(1)}) == 3)
+    web.converge()
+    web.edit(drain=None)
+    web.run(2)
+    request_quarantine(web, vm(1))
+    web.edit(replicas=4)
+    web.converge()
+    assert (vm(1) in web.serving, web.names("delete")) == (True, [])
+
+
 def test_dead_vm_among_many_pending_cancels() -> None:
     """After a loss of tags, single passes replace a dead VM although `Cancel` stays pending for more VMs than the tag can list."""
     web = ClosingFleet(replicas=9, repair={"graceMinutes": 5, "actions": ["Replace"]})
