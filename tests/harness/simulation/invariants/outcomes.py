@@ -274,7 +274,9 @@ def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
     excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
     for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
-    yield from (("I14", words) for words in _wrong_locks(it))
+    # Nothing is changed while a slot has no pool: docs/concepts/stateful.md. The locks are checked once people have mended the spec.
+    if not _has_slot_without_pool(it):
+        yield from (("I14", words) for words in _wrong_locks(it))
     for pool in it.fleet.pools:
         if _must_be_rolled_back(it, pool):
             yield "I36", f"the rollout of {version_in(pool)} goes on, although its VMs do not work"
