@@ -164,7 +164,7 @@ class Ending:
         resumes = ((one.until - world.start).total_seconds() for one in it.fleet.suspensions)
         since = max(since, counts.last_change(world), *resumes)
         reports = self._reports(ref, max(since, world.last_late_arrival))
-        if not reports or any(outcomes.inexcusable(it)):
+        if not reports or any(outcomes.inexcusable(it, reports)):
             return None
         if not any(outcomes.differences(it)) and outcomes.is_reported_as_done(it, reports):
             return "" if self._reports(ref, world.checker.last_write) else None
@@ -250,7 +250,7 @@ class Ending:
             said += [f"{blocked.reason}: {blocked.detail}" for blocked in report.plan.blocked]
         invariant, words = next(outcomes.differences(it), ("I21", "it matches its spec"))
         has_stopped = world.now - self.changed_at[ref.name] > _STOPPED_SECONDS
-        if found := next(outcomes.inexcusable(it), None):
+        if found := next(outcomes.inexcusable(it, self._reports(ref, self.began)), None):
             invariant, words = found
         elif ref.name in world.reverted:
             invariant = "I18"

@@ -266,16 +266,17 @@ def _has_unfinished_operation(it: Situation) -> bool:
     return False
 
 
-def inexcusable(it: Situation) -> Iterator[tuple[str, str]]:
-    """I14, I31, I36: the differences that no obstacle explains, whatever the fleet reports."""
+def inexcusable(it: Situation, reports: Iterable[PassReport]) -> Iterator[tuple[str, str]]:
+    """I14, I31, I36: the differences that no obstacle explains."""
     now = it.now
     # A drained VM that the spec does not want may wait for the approval of a later edit.
     records = now.disruption_records.items() if it.has_surplus else ()
     excused = it.left_by_people | {name for name, one in records if one.reason is Reason.SCALE_IN}
     for name in sorted((now.members.keys() & now.proven & now.drained) - excused):
         yield "I31", f"{name} works and gets no traffic"
-    # Nothing is changed while a slot has no pool: docs/concepts/stateful.md. The locks are checked once people have mended the spec.
-    if not _has_slot_without_pool(it):
+    # Nothing is changed while the spec does not fit the slots: docs/concepts/stateful.md. The locks are checked once it does.
+    stalls = {condition(report, "Stalled").reason for report in reports if report.status}
+    if not (stalls == {"IdentityMismatch"} and _has_slot_without_pool(it)):
         yield from (("I14", words) for words in _wrong_locks(it))
     for pool in it.fleet.pools:
         if _must_be_rolled_back(it, pool):
