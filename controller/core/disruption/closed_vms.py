@@ -53,7 +53,8 @@ def find_closed(observed: Observed, now: datetime) -> set[str]:
 
 
 def read_closing(observed: Observed) -> dict[int, datetime | None]:
-    """Return the VMs whose probe a hook may make fail, with when ``Cancel`` was done. After a loss of tags, the backend pools show them."""
+    """Return the VMs whose probe a hook may make fail, by serial number, with when ``Cancel`` was done."""
+    # ``maybe_drained`` is empty unless the tags are lost. Then only the backend pools show which VMs were drained.
     drained = observed.maybe_drained and observed.maybe_drained & without_traffic(observed)
     unlisted = (number_of(vm) for vm in observed.owned if vm.name in drained)
     return dict.fromkeys(unlisted) | dict(read_pace(observed).closing)

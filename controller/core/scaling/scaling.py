@@ -309,6 +309,7 @@ def _present(context: PlanningContext, active: Sequence[Member]) -> dict[str, Co
 
 
 def _lasting(context: PlanningContext, pool: Pool, active: Sequence[Member]) -> Counter[str]:
+    """Count the VMs that have the places of a pool, by domain."""
     return context.domains(context.members_of(pool, _with_places(context, pool, active)))
 
 
