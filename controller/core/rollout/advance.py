@@ -226,10 +226,10 @@ def _after_trial(context: PlanningContext, pool: Pool, progress: Progress) -> Pr
     if not progress.is_untried:
         return progress
     if members.has_served(context, pool, pool):
-        return replace(progress, is_new=False, needs_no_trial=False)
+        return replace(progress, is_new=False, replicas_when_full=None)
     # A pool can get a place before the earlier waves are complete.
     is_open = can_try(context, pool, progress) or lacks_turn(context, progress)
-    return replace(progress, needs_no_trial=not is_open)
+    return replace(progress, replicas_when_full=None if is_open else pool.replicas)
 
 
 def _is_back_untried(context: PlanningContext, pool: Pool, progress: Progress) -> bool:

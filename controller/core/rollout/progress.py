@@ -44,6 +44,7 @@ _FIELDS = {
     "k": r"\d{1,8}-\d{1,8}(?:,\d{1,8}-\d{1,8})*",
     "v": IMAGE_VERSION,
     "w": IMAGE_VERSION,
+    "z": r"\d{1,6}",
     "c": "",
     "d": "",
     "t": "",
@@ -51,7 +52,6 @@ _FIELDS = {
     "u": "",
     "i": "",
     "l": "",
-    "z": "",
 }
 
 
@@ -105,7 +105,7 @@ class Progress:
         is_good_admitted: The waves admitted ``good`` while no VM had it.
         was_good_untried: No VM has served with ``good`` and ``good_image``. A revert restores that.
         is_new: The template of ``target`` is not proven, so that each VM with it can fail.
-        needs_no_trial: The template is untried, but holds no wave: the pool has had its turn, and has no place for a VM now.
+        replicas_when_full: The pool's ``replicas`` when it had had its turn, but no place for a VM with the untried template.
         is_undone: A person has rolled it back.
         is_followed: A new version of the image has started it, not a person.
         is_pause_assumed: Nobody is known to have asked for the pause: a request may have been lost with the tags.
@@ -141,7 +141,7 @@ class Progress:
     is_good_admitted: bool = False
     was_good_untried: bool = False
     is_copy: bool = False
-    needs_no_trial: bool = False
+    replicas_when_full: int | None = None
 
     @property
     def text(self) -> str:
@@ -161,12 +161,12 @@ class Progress:
             "k": ",".join(f"{serials[0]}-{serials[-1]}" for serials in self.skipped),
             "v": self.image,
             "w": self.good_image,
+            "z": "" if self.replicas_when_full is None else str(self.replicas_when_full),
         }
         more = "".join(f";{letter}{value}" for letter, value in fields.items() if value)
         flags = ";n" * self.is_new + ";u" * self.is_undone + ";i" * self.is_followed
         flags += ";l" * (self.is_pause_assumed and self.pause is Pause.ASKED)
-        flags += ";d" * self.is_good_admitted + ";t" * self.was_good_untried
-        flags += ";z" * self.needs_no_trial + ";c" * self.is_copy
+        flags += ";d" * self.is_good_admitted + ";t" * self.was_good_untried + ";c" * self.is_copy
         return f"{self.key}:{self.target}{self.state}{self.step}{more}{flags}"
 
     @property
@@ -212,6 +212,12 @@ class Progress:
     def is_untried(self) -> bool:
         """Whether no VM has served with the template of the spec, and no rollout tries it."""
         return self.state is State.IDLE and self.is_new
+
+    def awaits_trial(self, replicas: int) -> bool:
+        """Whether later waves wait until a VM serves with an untried template. More replicas count before a pass has seen them."""
+        return self.is_untried and (
+            self.replicas_when_full is None or replicas > self.replicas_when_full
+        )
 
     @property
     def has_failed(self) -> bool:
@@ -276,7 +282,7 @@ def _progress(entry: re.Match[str]) -> Progress:
         was_good_untried="t" in more,
         is_copy="c" in more,
         is_new="n" in more,
-        needs_no_trial="z" in more,
+        replicas_when_full=int(more["z"]) if "z" in more else None,
         is_undone="u" in more,
         is_followed="i" in more,
         baseline=more.get("a", ""),

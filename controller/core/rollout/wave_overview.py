@@ -316,17 +316,12 @@ def _unfinished(fleet: Fleet, record: Record | None, progress: Mapping[str, Prog
 
 
 def _untried(fleet: Fleet, progress: Mapping[str, Progress]) -> set[str]:
-    """Return the keys of the pools in which a VM has yet to serve. A suspended fleet does not record that a pool has got a place.
+    """Return the keys of the pools in which a VM has yet to serve.
 
     The entry of a removed pool stays with its VMs, and nothing can prove it any more.
     """
     entries = ((pool, progress.get(key_of_pool(pool.name))) for pool in fleet.pools)
-    return {
-        entry.key
-        for pool, entry in entries
-        if entry and entry.is_untried
-        if not entry.needs_no_trial or (fleet.suspended and pool.count)
-    }
+    return {entry.key for pool, entry in entries if entry and entry.awaits_trial(pool.replicas)}
 
 
 def _follows(state: FleetRolloutState, image: str) -> bool:

@@ -13,7 +13,7 @@ from controller.core.model.waves import Policy, Wave
 from providers.operations import PowerOperation
 from providers.simulated.world.scenario import BadTemplate
 from tests.harness.many_fleets import ManyFleets
-from tests.harness.running_fleet import NEW, OLD, pools, quick
+from tests.harness.running_fleet import NEW, OLD, pools, quick, template
 
 pytestmark = pytest.mark.slow
 
@@ -334,6 +334,38 @@ def test_empty_pool_of_a_suspended_fleet() -> None:
     _new_pool(world, BROKEN, 0)
     _new_pool(world, BROKEN, 1, suspend=True)
     _assert_prod_waits(world, "suspended: dev")
+
+
+def test_later_wave_passes_first_after_a_suspension() -> None:
+    """The replicas that an empty pool has got hold a later wave also if that has its pass before the resumed fleet."""
+    world = ManyFleets(DEV_FIRST, dict(reversed(ENVS.items())), **pools(old=1))
+    world.region.add(BadTemplate(image=BROKEN))
+    _new_pool(world, BROKEN, 0)
+    _new_pool(world, BROKEN, 1, suspend=True)
+    world.edit("prod", **pools(BROKEN, old=1))
+    world.run(6)
+    world.edit("dev", suspend=None)
+    world.run(3)
+    assert world.images("prod") == [OLD]
+
+
+def test_suspended_fleet_of_adopted_vms_holds_nothing() -> None:
+    """A pool that is full of adopted VMs will never try its template, so it holds no wave while it is suspended either."""
+    world = ManyFleets(DEV_FIRST, ENVS, update=None)
+    [vm] = world.region.world.vms.members(world.fleets["dev"].ref)
+    world.region.world.store(replace(vm, tags={}))
+    world.write_tags("dev", {})
+    world.edit("dev", adopt=[vm.name])
+    world.new_processes()
+    world.run(4)
+    world.edit("prod", update=quick(0))
+    world.edit("dev", update=quick(0), template=template(NEW))
+    world.run(8)
+    world.edit("dev", suspend=True)
+    world.run(2)
+    world.edit("prod", template=template(NEW))
+    world.run(15)
+    assert world.images("prod") == [NEW], world.waits("prod")
 
 
 @pytest.mark.parametrize("counts", [(0,), (0, 1), (0, 1, 0)])
