@@ -11,14 +11,17 @@ from controller.core.lifecycle.extensions import (
     extension_progress,
     extensions_in,
 )
+from controller.core.model import tag_values
 from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import serial_of
-from controller.core.model.set_up import format_set_up, is_set_up
+from controller.core.model.set_up import format_set_up, is_set_up, parse_set_up
 from controller.core.model.steps import Create, Install
 from controller.core.model.tags import ADOPTED, SET_UP
 from controller.core.rollout.versions import known_templates
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member, Memory, Observed
@@ -66,7 +69,15 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     # A VM that has lost its tags gets no extensions, and needs them when it has the tags back.
     untagged = (vm for vm in context.unclaimed if not (vm.set_up or ADOPTED in vm.instance.tags))
     pending = {serial_of(vm.name) or 0 for vm in (*created, *untagged) if vm.name not in done}
-    return format_set_up(below, {serial for serial in pending if serial < below})
+    closed = {serial for serial in pending if serial < below}
+    return format_set_up(below, closed, _newest(context.observed))
+
+
+def _newest(observed: Observed) -> datetime | None:
+    """Return when the newest VM was created. That never goes back, because a list may lack a VM."""
+    known = parse_set_up(tag_values.read(observed, SET_UP))
+    times = (known and known.newest, *(vm.instance.created_at for vm in observed.members))
+    return max(filter(None, times), default=None)
 
 
 def _is_only_remembered(context: PlanningContext, member: Member) -> bool:

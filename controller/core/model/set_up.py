@@ -1,17 +1,18 @@
 """Which VMs have had all extensions of their template once, so that one that a person removes is not installed again.
 
-The tag ``evenkeel-set-up`` of the scale set has a value such as ``12;3 7-9``: VMs with serial numbers below 12 are set up,
-except 3, 7, 8 and 9. Sets of version 0.1 have no such tag; then VMs that are older than an hour count as set up,
-unless an extension has failed.
+The tag ``evenkeel-set-up`` of the scale set has a value such as ``12;3 7-9 @hu2x1``: VMs with serial numbers below 12 are set up,
+except 3, 7, 8 and 9. The time is when Azure created the newest VM. It tells later VMs of the same names apart if older tags come
+back. Sets of version 0.1 have no such tag; then VMs that are older than an hour count as set up, unless an extension has failed.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import format_ranges, parse_ranges, serial_of
 
@@ -23,26 +24,40 @@ if TYPE_CHECKING:
 
 MAX_SETUP_TIME = timedelta(hours=1)
 """How long version 0.1 took at most to install all extensions of a new VM, if it ran all the time."""
+_NEWEST = re.compile(f"@({tag_values.TIME})$")
 
 
 @dataclass(frozen=True, slots=True)
 class SetUpSerials:
-    """The VMs with serial numbers below ``below`` are set up, except those in ``pending``."""
+    """The VMs with serial numbers below ``below`` are set up, except those in ``pending`` and those created after ``newest``."""
 
     below: int
     pending: frozenset[int]
+    newest: datetime | None = None
+
+    def predates(self, instance: Instance) -> bool:
+        """Whether a VM has had its first boot after those of the record. One that was rebuilt from its disk shows no image."""
+        if self.newest is None or instance.created_at is None:
+            return False
+        return instance.created_at > self.newest and instance.image_version is not None
 
 
 def parse_set_up(value: str | None) -> SetUpSerials | None:
     """Parse the value of ``evenkeel-set-up``. Return None if it is missing or invalid."""
     below, _, pending = (value or "").partition(";")
-    return SetUpSerials(int(below), parse_ranges(pending)) if below.isdecimal() else None
+    if not below.isdecimal():
+        return None
+    time = _NEWEST.search(pending)
+    newest = tag_values.parse_time(time[1]) if time else None
+    return SetUpSerials(int(below), parse_ranges(pending), newest)
 
 
-def format_set_up(below: int, pending: Collection[int]) -> str:
+def format_set_up(below: int, pending: Collection[int], newest: datetime | None = None) -> str:
     """Format the value of ``evenkeel-set-up``. If not all pending numbers fit into it, ``below`` is lowered to the first that does not."""
-    text = format_ranges(pending, tags.VALUE_LIMIT - len(f"{below};"))
-    below = min({*pending} - parse_ranges(text), default=below)
+    time = f" @{tag_values.format_start(newest)}" if newest else ""
+    ranges = format_ranges(pending, tags.VALUE_LIMIT - len(f"{below};{time}"))
+    below = min({*pending} - parse_ranges(ranges), default=below)
+    text = f"{ranges}{time}".lstrip()
     return f"{below};{text}" if text else f"{below}"
 
 
@@ -51,7 +66,7 @@ def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> 
     if known is None or (serial := serial_of(instance.name)) is None:
         is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
         return is_old and not has_failed_extension(instance)
-    return serial < known.below and serial not in known.pending
+    return serial < known.below and serial not in known.pending and not known.predates(instance)
 
 
 def is_being_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:

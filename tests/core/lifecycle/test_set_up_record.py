@@ -10,7 +10,7 @@ import pytest
 
 from controller.core.context import scale_set_tags
 from controller.core.lifecycle.extensions import ExtensionState, extension_progress
-from controller.core.model import tags
+from controller.core.model import tag_values, tags
 from controller.core.model.observed import Member, Memory
 from controller.core.model.set_up import SetUpSerials, format_set_up, is_set_up, parse_set_up
 from controller.core.plan import plan
@@ -34,6 +34,7 @@ DONE = (
     Extension("agent", ProvisioningState.SUCCEEDED),
 )
 FAILED = (Extension("setup", ProvisioningState.FAILED),)
+NEWEST = tag_values.format_start(an_instance(1).created_at)
 
 
 def member(serial: int = 1, shown: tuple[Extension, ...] = DONE, **over: Any) -> Member:
@@ -80,11 +81,12 @@ def test_adopted_vm_gets_no_extension() -> None:
 )
 def test_tag_value_is_read_back(below: int, pending: Any, text: str | None) -> None:
     """The tag lists exceptions. Those that do not fit still count as not set up."""
-    value = format_set_up(below, pending)
-    assert value == text or text is None
+    assert format_set_up(below, pending) == text or text is None
+    value = format_set_up(below, pending, NOW)
     assert len(value) <= tags.VALUE_LIMIT
     found = parse_set_up(value)
     assert found is not None
+    assert found.newest == NOW
     assert all(one in found.pending or one >= found.below for one in pending)
 
 
@@ -121,12 +123,12 @@ def test_tag_waits_for_all_installations() -> None:
     assert plan(fleet, busy, Memory(), NOW).set_up == ""
     ready = observed([member(1), member(2), member(3, FAILED)])
     made = plan(fleet, ready, Memory(), NOW)
-    assert made.set_up == "4;3"
+    assert made.set_up == f"4;3 @{NEWEST}"
     written = scale_set_tags.after_pass(
         fleet, ready, made, Memory(), never_created=frozenset(), now=NOW
     )
     assert written is not None
-    assert written[tags.SET_UP] == "4;3"
+    assert written[tags.SET_UP] == f"4;3 @{NEWEST}"
 
 
 def test_failed_extension_can_be_retried() -> None:
@@ -134,7 +136,7 @@ def test_failed_extension_can_be_retried() -> None:
     old = a_scale_set(3)
     old = replace(old, tags={name: one for name, one in old.tags.items() if name != tags.SET_UP})
     seen = observed([member(1, set_up=True), member(2, FAILED)], scale_set=old)
-    assert plan(FLEET, seen, Memory(), NOW).set_up == "3;2"
+    assert plan(FLEET, seen, Memory(), NOW).set_up == f"3;2 @{NEWEST}"
     healthy = observed([member(1, set_up=True), member(2, set_up=True)], scale_set=old)
     assert plan(FLEET, healthy, Memory(), NOW).set_up == ""
 

@@ -663,3 +663,23 @@ def test_started_vm_of_lost_pool_serves() -> None:
     web.edit(**pools(a=2, b=2))
     web.converge()
     assert web.names("powerOff") == [name]
+
+
+@pytest.mark.parametrize("is_from_disk", [False, True])
+def test_old_tags_do_not_describe_a_later_vm(*, is_from_disk: bool) -> None:
+    """A VM with the name of an earlier one gets its extensions although old tags come back, unless it has booted from an old disk."""
+    web = RunningFleet(replicas=2)
+    web.run(3)
+    old_tags = dict(web.tags)
+    web.edit(replicas=1)
+    web.region.delete_one(web.fleet.ref, vm(2))
+    web.skip(1)
+    lose_tags(web)
+    web.run(3)
+    web.edit(replicas=2)
+    web.one_pass()
+    if is_from_disk:
+        web.region.world.store(replace(web.region.vm(vm(2)), image_version=None))
+    web.write_tags(old_tags)
+    web.run(10)
+    assert bool(web.region.vm(vm(2)).extensions) is not is_from_disk
