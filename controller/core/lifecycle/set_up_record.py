@@ -76,7 +76,7 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
 def _newest(observed: Observed) -> datetime | None:
     """Return when the newest VM was created. That never goes back, because a list may lack a VM."""
     known = parse_set_up(tag_values.read(observed, SET_UP))
-    times = (known and known.newest, *(vm.instance.created_at for vm in observed.members))
+    times = (known.newest if known else None, *(vm.instance.created_at for vm in observed.members))
     return max(filter(None, times), default=None)
 
 

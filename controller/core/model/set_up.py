@@ -2,7 +2,7 @@
 
 The tag ``evenkeel-set-up`` of the scale set has a value such as ``12;3 7-9 @hu2x1``: VMs with serial numbers below 12 are set up,
 except 3, 7, 8 and 9. The time is when Azure created the newest VM. It tells later VMs of the same names apart if older tags come
-back. Sets of version 0.1 have no such tag; then VMs that are older than an hour count as set up, unless an extension has failed.
+back. Such VMs, and all in sets of version 0.1, which have no such tag, count as set up after an hour, unless an extension has failed.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from controller.core.model import tag_values, tags
 from controller.core.model.availability import has_failed_extension
 from controller.core.model.serials import format_ranges, parse_ranges, serial_of
+from providers.documents import mapping_in
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -29,7 +30,7 @@ _NEWEST = re.compile(f"@({tag_values.TIME})$")
 
 @dataclass(frozen=True, slots=True)
 class SetUpSerials:
-    """The VMs with serial numbers below ``below`` are set up, except those in ``pending`` and those created after ``newest``."""
+    """The VMs with serial numbers below ``below`` are set up, except those in ``pending``. None was created after ``newest``."""
 
     below: int
     pending: frozenset[int]
@@ -39,7 +40,8 @@ class SetUpSerials:
         """Whether a VM has had its first boot after those of the record. One that was rebuilt from its disk shows no image."""
         if self.newest is None or instance.created_at is None:
             return False
-        return instance.created_at > self.newest and instance.image_version is not None
+        storage = mapping_in(instance.document or {}, "storageProfile")
+        return instance.created_at > self.newest and bool(storage.get("imageReference"))
 
 
 def parse_set_up(value: str | None) -> SetUpSerials | None:
@@ -63,10 +65,13 @@ def format_set_up(below: int, pending: Collection[int], newest: datetime | None 
 
 def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:
     """Whether a VM has had all extensions of its template."""
-    if known is None or (serial := serial_of(instance.name)) is None:
-        is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
-        return is_old and not has_failed_extension(instance)
-    return serial < known.below and serial not in known.pending and not known.predates(instance)
+    if known is not None and (serial := serial_of(instance.name)) is not None:
+        if serial >= known.below or serial in known.pending:
+            return False
+        if not known.predates(instance):
+            return True
+    is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
+    return is_old and not has_failed_extension(instance)
 
 
 def is_being_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:

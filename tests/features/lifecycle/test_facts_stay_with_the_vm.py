@@ -14,6 +14,7 @@ from controller.spec.values import Action
 from providers.base import LockLevel, PowerOperation, TagChange
 from providers.errors import Forbidden, ProviderError, Throttled
 from providers.middleware import Call, Middleware
+from providers.operations import RemoveExtension
 from providers.simulated.world.scenario import BadTemplate
 from tests.features.waves.test_quarantine import quarantined_fleet, request_quarantine
 from tests.features.workers.test_kept_disks import (
@@ -24,7 +25,17 @@ from tests.features.workers.test_kept_disks import (
     before_night,
     morning,
 )
-from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, quick, template, vm
+from tests.harness.running_fleet import (
+    NEW,
+    OLD,
+    SIZES,
+    SUBSCRIPTION,
+    RunningFleet,
+    pools,
+    quick,
+    template,
+    vm,
+)
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
@@ -35,6 +46,9 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.slow
 RESTART = [{"id": "december", "do": "Restart", "members": "all"}]
 FOREIGN = {"owner": "storefront"}
+MANAGED_IMAGE = (
+    f"/subscriptions/{SUBSCRIPTION}/resourceGroups/web-rg/providers/Microsoft.Compute/images/web"
+)
 
 
 def role(web: RunningFleet, name: str) -> str | None:
@@ -665,10 +679,9 @@ def test_started_vm_of_lost_pool_serves() -> None:
     assert web.names("powerOff") == [name]
 
 
-@pytest.mark.parametrize("is_from_disk", [False, True])
-def test_old_tags_do_not_describe_a_later_vm(*, is_from_disk: bool) -> None:
-    """A VM with the name of an earlier one gets its extensions although old tags come back, unless it has booted from an old disk."""
-    web = RunningFleet(replicas=2)
+def _with_reused_name(**spec: Any) -> tuple[RunningFleet, dict[str, str]]:
+    """Return a fleet that has just created VM 2 for the second time, and the tags that described the first one."""
+    web = RunningFleet(replicas=2, **spec)
     web.run(3)
     old_tags = dict(web.tags)
     web.edit(replicas=1)
@@ -678,8 +691,37 @@ def test_old_tags_do_not_describe_a_later_vm(*, is_from_disk: bool) -> None:
     web.run(3)
     web.edit(replicas=2)
     web.one_pass()
-    if is_from_disk:
-        web.region.world.store(replace(web.region.vm(vm(2)), image_version=None))
+    return web, old_tags
+
+
+@pytest.mark.parametrize("image", [template()["image"], {"id": MANAGED_IMAGE}])
+def test_old_tags_do_not_describe_a_later_vm(image: dict[str, str]) -> None:
+    """A VM with the name of an earlier one gets its extensions although old tags come back."""
+    web, old_tags = _with_reused_name(template=template() | {"image": image})
     web.write_tags(old_tags)
     web.run(10)
-    assert bool(web.region.vm(vm(2)).extensions) is not is_from_disk
+    assert web.region.vm(vm(2)).extensions
+
+
+def test_old_tags_repeat_no_installation() -> None:
+    """If old tags come back after such a VM has been in use, an extension that a person has removed is not installed again."""
+    web, old_tags = _with_reused_name()
+    web.run(10)
+    web.skip(60)
+    web.by_hand(vm(2), RemoveExtension("HealthExtension"))
+    web.run(3)
+    web.write_tags(old_tags)
+    web.run(10)
+    assert not web.region.vm(vm(2)).extensions
+
+
+def test_vm_from_an_old_disk_gets_no_extension() -> None:
+    """A VM that a person has rebuilt from its disk, with its name and tags, does not run its first-boot scripts again."""
+    web = RunningFleet()
+    web.run(3)
+    found, now = web.region.vm(vm(2)), web.region.clock.elapsed
+    storage = {"storageProfile": {"osDisk": {"createOption": "Attach"}}}
+    rebuilt = replace(found, created_at=now, extensions=(), document={**found.document, **storage})
+    web.region.world.store(rebuilt)
+    web.run(10)
+    assert not web.region.vm(vm(2)).extensions
