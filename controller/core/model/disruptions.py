@@ -101,6 +101,7 @@ class PoolRollout:
         expected_end: When it will probably end; None if that is unknown.
         starts_by_itself: It waits for its turn, which comes without a person.
         returns_to_spec: It rolls back a version that the spec skips or no longer follows, and no VM is protected for good.
+        held_by: The last outdated VMs, if it is held because these are protected or switched off.
         is_full_of_adopted: Adopted VMs have all places that the pool has now.
     """
 
@@ -129,6 +130,7 @@ class PoolRollout:
     starts_by_itself: bool = False
     returns_to_spec: bool = False
     is_full_of_adopted: bool = False
+    held_by: frozenset[str] = frozenset()
 
     @property
     def is_on_trial(self) -> bool:

@@ -275,7 +275,8 @@ def _in_steps(
     if found.outdated == len(skipped) and not is_baking:
         name, first = next(iter(skipped.items()))
         until = min((one.until for one in skipped.values() if one.until), default=None)
-        return replace(found, waits=f"{name}: {first.detail}", until=until, held=True)
+        waits = f"{name}: {first.detail}"
+        return replace(found, waits=waits, until=until, held=True, held_by=frozenset(skipped))
     found = _running(found, context, pool, progress, draft)
     is_open_ended = found.stuck or found.held or skipped
     end = None if is_open_ended else expected_end(context, pool, progress, draft)

@@ -267,12 +267,15 @@ def _is_automatic(one: Disruption) -> bool:
 
 
 def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
-    """A rollback needs a person once it has ended or stopped, unless it only waits for a time on its way to the spec."""
+    """A rollback needs a person once it has ended or stopped, unless it only waits for a time on its way to the spec, or for other work."""
     for rollout in plan.rollouts:
         if rollout.is_rolled_back:
             has_ended = not (rollout.outdated or rollout.until)
             is_delayed = rollout.returns_to_spec and rollout.until is not None
-            lasting = has_ended or rollout.stuck or (rollout.held and not is_delayed)
+            in_hand = {*_in_hand(plan), *plan.victims, *plan.deleting}
+            awaits_work = bool(rollout.held_by) and rollout.held_by <= in_hand
+            has_stopped = rollout.stuck or (rollout.held and not (is_delayed or awaits_work))
+            lasting = has_ended or has_stopped
             yield Mismatch(ROLLED_BACK, rollout_notes.describe(rollout), lasting)
 
 

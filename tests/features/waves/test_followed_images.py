@@ -11,6 +11,7 @@ import pytest
 from controller.core.acceptance.selector import parse_selector
 from controller.core.model.waves import Policy, Wave
 from controller.engine.observe.template_stores import MemoryTemplateStore
+from controller.spec.values import Action
 from providers.base import PowerOperation
 from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
@@ -151,6 +152,31 @@ def test_later_version_behind_a_held_rollback() -> None:
     assert V2 not in web.images
     assert web.stalled == "RolledBack"
     assert "held by ops" in web.rollout.waits
+
+
+@pytest.mark.parametrize("removal", ["replace", "scale-in"])
+def test_rollback_whose_drained_vm_goes(removal: str) -> None:
+    """A rollback that waits only for a VM which a person has drained is no longer stalled once other work removes that VM."""
+    web, first = _web(minAgeDays=0)
+    steps = [{"members": 1, "bakeMinutes": 60}]
+    web.edit(update={**_following(minAgeDays=0), "steps": steps}, drain={"timeoutMinutes": 5})
+    web.region.publish_image(V1)
+    web.until(lambda: V1 in web.images)
+    web.run(15)
+    [new] = web.names("create")
+    web.missing = 1
+    web.ask(new, action=Action.DRAIN)
+    web.run(10)
+    web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    web.run(10)
+    assert web.stalled == "RolledBack"
+    if removal == "replace":
+        web.ask(new)
+    else:
+        web.edit(replicas=1)
+    stalls = set()
+    web.until(lambda: stalls.add(web.stalled) or web.last.converged)
+    assert (stalls, set(web.images)) == ({None}, {first})
 
 
 def test_later_version_in_a_suspended_fleet() -> None:
