@@ -20,8 +20,6 @@ from controller.core.model.tags import ADOPTED, SET_UP
 from controller.core.rollout.versions import known_templates
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member, Memory, Observed
@@ -51,7 +49,10 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
 
     has_news = any(vm.name in done and not vm.set_up for vm in created)
     is_installing = draft.installing or any(isinstance(step, Install) for step in draft.steps)
-    needs_update = has_news and not is_installing
+    known = parse_set_up(tag_values.read(context.observed, SET_UP))
+    # The age of such a VM must decide only once.
+    is_mistaken = known is not None and any(known.mistakes(vm.instance) for vm in created)
+    needs_update = is_mistaken or (has_news and not is_installing)
 
     is_creating = draft.placed or any(isinstance(step, Create) for step in draft.steps)
     # Without ``evenkeel-set-up``, nothing would show after its removal that an extension had failed.
@@ -70,14 +71,12 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     untagged = (vm for vm in context.unclaimed if not (vm.set_up or ADOPTED in vm.instance.tags))
     pending = {serial_of(vm.name) or 0 for vm in (*created, *untagged) if vm.name not in done}
     closed = {serial for serial in pending if serial < below}
-    return format_set_up(below, closed, _newest(context.observed))
-
-
-def _newest(observed: Observed) -> datetime | None:
-    """Return when the newest VM was created. That never goes back, because a list may lack a VM."""
-    known = parse_set_up(tag_values.read(observed, SET_UP))
-    times = (known.newest if known else None, *(vm.instance.created_at for vm in observed.members))
-    return max(filter(None, times), default=None)
+    # The time never goes back, because a list may lack a VM.
+    times = (
+        known.newest if known else None,
+        *(vm.instance.created_at for vm in context.observed.members),
+    )
+    return format_set_up(below, closed, max(filter(None, times), default=None))
 
 
 def _is_only_remembered(context: PlanningContext, member: Member) -> bool:

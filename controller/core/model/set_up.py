@@ -36,12 +36,17 @@ class SetUpSerials:
     pending: frozenset[int]
     newest: datetime | None = None
 
-    def predates(self, instance: Instance) -> bool:
-        """Whether a VM has had its first boot after those of the record. One that was rebuilt from its disk shows no image."""
-        if self.newest is None or instance.created_at is None:
+    def lists(self, serial: int) -> bool:
+        """Whether the record says that the VM with this serial number is set up."""
+        return serial < self.below and serial not in self.pending
+
+    def mistakes(self, instance: Instance) -> bool:
+        """Whether it lists an earlier VM of this name. A VM that was rebuilt from its disk shows no image, and is taken for the same."""
+        serial, created_at = serial_of(instance.name), instance.created_at
+        if not (serial and created_at and self.newest and created_at > self.newest):
             return False
         storage = mapping_in(instance.document or {}, "storageProfile")
-        return instance.created_at > self.newest and bool(storage.get("imageReference"))
+        return self.lists(serial) and bool(storage.get("imageReference"))
 
 
 def parse_set_up(value: str | None) -> SetUpSerials | None:
@@ -65,13 +70,10 @@ def format_set_up(below: int, pending: Collection[int], newest: datetime | None 
 
 def is_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:
     """Whether a VM has had all extensions of its template."""
-    if known is not None and (serial := serial_of(instance.name)) is not None:
-        if serial >= known.below or serial in known.pending:
-            return False
-        if not known.predates(instance):
-            return True
-    is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
-    return is_old and not has_failed_extension(instance)
+    if known is None or (serial := serial_of(instance.name)) is None or known.mistakes(instance):
+        is_old = instance.created_at is None or now - instance.created_at > MAX_SETUP_TIME
+        return is_old and not has_failed_extension(instance)
+    return known.lists(serial)
 
 
 def is_being_set_up(instance: Instance, known: SetUpSerials | None, now: datetime) -> bool:

@@ -716,6 +716,17 @@ def test_old_tags_repeat_no_installation() -> None:
     assert web.sent("install") == []
 
 
+def test_old_tags_are_corrected_at_once() -> None:
+    """The next pass records what it has found out about such a VM, so that its age does not decide again."""
+    web, old_tags = _with_reused_name()
+    web.run(10)
+    web.skip(60)
+    correct = web.tags[tags.SET_UP]
+    web.write_tags(old_tags)
+    web.run(2)
+    assert web.tags[tags.SET_UP] == correct != old_tags[tags.SET_UP]
+
+
 def test_vm_from_an_old_disk() -> None:
     """A VM that a person has rebuilt from its disk, with its name and tags, does not run its first-boot scripts again."""
     web = RunningFleet()
