@@ -192,7 +192,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible and has_begun and not erases_repair,
         is_possible and not erases_repair,
         is_marked,
-        reason in {Reason.UNHEALTHY, Reason.DRIFTED},
+        reason in {*REPAIRS, Reason.DRIFTED},
         # Work that can wait must not hide work without which the fleet does not match its spec.
         reason not in OPTIONAL,
     )

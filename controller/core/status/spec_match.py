@@ -272,11 +272,21 @@ def _rolled_back(plan: Plan) -> Iterator[Mismatch]:
         if rollout.is_rolled_back:
             has_ended = not (rollout.outdated or rollout.until)
             is_delayed = rollout.returns_to_spec and rollout.until is not None
-            in_hand = {*_in_hand(plan), *plan.victims, *plan.deleting}
-            awaits_work = bool(rollout.held_by) and rollout.held_by <= in_hand
+            awaits_work = bool(rollout.held_by) and rollout.held_by <= _removed_or_started(plan)
             has_stopped = rollout.stuck or (rollout.held and not (is_delayed or awaits_work))
             lasting = has_ended or has_stopped
             yield Mismatch(ROLLED_BACK, rollout_notes.describe(rollout), lasting)
+
+
+def _removed_or_started(plan: Plan) -> set[str]:
+    """Return the VMs that Evenkeel replaces, deletes or starts without a person, apart from rollouts."""
+    names = (
+        work.instance
+        for work in plan.disruptions
+        if work.action is Action.REPLACE or work.reason is Reason.STOPPED
+        if work.reason is not Reason.DRIFTED and _is_automatic(work)
+    )
+    return {*names, *plan.victims, *plan.deleting}
 
 
 def _left_to_person(fleet: Fleet, observed: Observed, plan: Plan) -> Iterator[Mismatch]:

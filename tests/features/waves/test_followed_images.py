@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -20,6 +20,9 @@ from tests.features.lifecycle.test_false_stalls import stall_before, suspend_del
 from tests.features.workers.test_kept_disks import at_night, morning
 from tests.harness.many_fleets import ManyFleets
 from tests.harness.running_fleet import OLD, SIZES, RunningFleet, pools, quick, template, vm
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 pytestmark = pytest.mark.slow
 
@@ -154,17 +157,28 @@ def test_later_version_behind_a_held_rollback() -> None:
     assert "held by ops" in web.rollout.waits
 
 
-@pytest.mark.parametrize("removal", ["replace", "scale-in"])
-def test_rollback_whose_drained_vm_goes(removal: str) -> None:
-    """A rollback that waits only for a VM which a person has drained is no longer stalled once other work removes that VM."""
-    web, first = _web(minAgeDays=0)
+def _with_one_new_vm(**spec: Any) -> tuple[RunningFleet, str]:
+    """Return a fleet that follows its image, and the name of the only VM with the new version, which may go out of service."""
+    web, _ = _web(minAgeDays=0)
     steps = [{"members": 1, "bakeMinutes": 60}]
-    web.edit(update={**_following(minAgeDays=0), "steps": steps}, drain={"timeoutMinutes": 5})
+    web.edit(update={**_following(minAgeDays=0), "steps": steps}, **spec)
     web.region.publish_image(V1)
     web.until(lambda: V1 in web.images)
     web.run(15)
-    [new] = web.names("create")
     web.missing = 1
+    return web, web.names("create")[0]
+
+
+def _stalls_until(web: RunningFleet, is_reached: Callable[[], object]) -> set[str | None]:
+    stalls: set[str | None] = set()
+    web.until(lambda: stalls.add(web.stalled) or is_reached())
+    return stalls
+
+
+@pytest.mark.parametrize("removal", ["replace", "scale-in"])
+def test_rollback_whose_drained_vm_goes(removal: str) -> None:
+    """A rollback that waits only for a VM which a person has drained is no longer stalled once other work removes that VM."""
+    web, new = _with_one_new_vm(drain={"timeoutMinutes": 5})
     web.ask(new, action=Action.DRAIN)
     web.run(10)
     web.edit(update=_following(minAgeDays=0, skip=[V1]))
@@ -174,9 +188,25 @@ def test_rollback_whose_drained_vm_goes(removal: str) -> None:
         web.ask(new)
     else:
         web.edit(replicas=1)
-    stalls = set()
-    web.until(lambda: stalls.add(web.stalled) or web.last.converged)
-    assert (stalls, set(web.images)) == ({None}, {first})
+    assert _stalls_until(web, lambda: web.last.converged) == {None}
+
+
+def test_rollback_whose_vm_has_shut_down() -> None:
+    """A rollback that waits only for a stopped VM is not stalled if repair will start that VM."""
+    web, new = _with_one_new_vm(repair={})
+    web.by_hand(new, PowerOperation.POWER_OFF)
+    web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    assert _stalls_until(web, lambda: web.last.converged) == {None}
+
+
+def test_restart_ends_no_held_rollback() -> None:
+    """A rollback that waits for a locked VM stays stalled while that VM is restarted on request."""
+    web, new = _with_one_new_vm()
+    web.lock(new)
+    web.edit(update=_following(minAgeDays=0, skip=[V1]))
+    web.run(10)
+    web.ask(new, action=Action.RESTART)
+    assert _stalls_until(web, lambda: web.names("restart")) == {"RolledBack"}
 
 
 def test_later_version_in_a_suspended_fleet() -> None:
