@@ -147,6 +147,9 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_unhindered = effect is Effect.NONE
     is_possible = turns.can_proceed(context, candidate)
 
+    waits_for = candidate.obstacle.reason if candidate.obstacle else None
+    is_in_grace = is_repair and waits_for is Prevented.GRACE_PERIOD
+
     is_marked = record is not None and record.reason is reason
     is_down = context.health[member.name] is Answer.NO
     # Unlike other work that can wait, a replacement whose successor can be created makes a repair needless.
@@ -155,7 +158,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_given_up = is_down or context.availability[member.name].is_overdue(context.now)
     has_broken_template = reason is Reason.FAILED or (reason is Reason.DRIFTED and is_given_up)
     # A process that has the earlier template may be doing the work, perhaps in place.
-    lacks_template = candidate.obstacle and candidate.obstacle.reason is Prevented.TEMPLATE_UNKNOWN
+    lacks_template = waits_for is Prevented.TEMPLATE_UNKNOWN
     is_in_hand = is_possible or ((has_begun or is_marked) and lacks_template)
     replaces_broken_vm = (has_broken_template and is_in_hand) or (cures and is_marked)
 
@@ -192,7 +195,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
         is_possible and has_begun and not erases_repair,
         is_possible and not erases_repair,
         is_marked,
-        reason in {*REPAIRS, Reason.DRIFTED},
+        reason in {Reason.UNHEALTHY, Reason.DRIFTED} or is_in_grace,
         # Work that can wait must not hide work without which the fleet does not match its spec.
         reason not in OPTIONAL,
     )
