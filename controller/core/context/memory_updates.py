@@ -72,6 +72,7 @@ def after_observation(memory: Memory, observed: Observed, now: datetime) -> Memo
         is_first_pass=memory.is_first_pass is None,
         not_serving_since=tuple((*key, min(now, known.get(key, now))) for key in found),
         requested_at=_requested_at(memory, observed, now),
+        marked_at=_marked_at(memory, observed, now),
         failed_requests=tuple(
             one
             for one in memory.failed_requests
@@ -92,6 +93,15 @@ def _requested_at(
     times |= {name: record.acted_at for name, record in records if record.acted_at}
     members = observed.owned if times else ()
     return tuple((vm.name, min(now, times[vm.name])) for vm in members if vm.name in times)
+
+
+def _marked_at(
+    memory: Memory, observed: Observed, now: datetime
+) -> tuple[tuple[str, datetime | None], ...]:
+    known, moment = dict(memory.marked_at), None if memory.is_first_pass is None else now
+    records = records_by_name(observed).items()
+    marked = (name for name, record in records if record.action is Action.UPDATE)
+    return tuple((name, known.get(name, moment)) for name in marked)
 
 
 def after_handover(memory: Memory, now: datetime) -> Memory:

@@ -91,8 +91,10 @@ def _of_pool(context: PlanningContext, pool: Pool, progress: Progress) -> Iterat
 def _without_template(context: PlanningContext, member: Member) -> Blocked:
     """Return why a VM that may not be replaced is not changed in place either. Another process may have the template."""
     record = context.disruption_records.get(member.name)
-    if record and record.action is Action.UPDATE and record.acted_at:
-        end = record.acted_at + failures.progress_deadline(context.fleet)
+    is_marked = record is not None and record.action is Action.UPDATE
+    since = (record and record.acted_at) or dict(context.memory.marked_at).get(member.name)
+    if is_marked and since:
+        end = since + failures.progress_deadline(context.fleet)
         if context.now < end:
             return Blocked(Prevented.IN_PROGRESS, "it is being changed in place", until=end)
     # With the reason TemplateUnknown, a forbidden replacement would keep its record, and come before a repair.

@@ -289,7 +289,11 @@ def _is_next(context: PlanningContext, candidate: Candidate) -> bool:
     is_delayed = _is_only_delayed(candidate)
     record = context.disruption_records.get(candidate.member.name)
     continues = candidate.effect < Effect.FORBIDS and candidate.has_begun(record)
-    return candidate.effect is Effect.NONE or repair_is_due_later or is_delayed or continues
+    other_process_continues = (
+        candidate.reason is Reason.DRIFTED and waits_for is Prevented.IN_PROGRESS
+    )
+    is_under_way = continues or other_process_continues
+    return candidate.effect is Effect.NONE or repair_is_due_later or is_delayed or is_under_way
 
 
 def missing_early(context: PlanningContext, draft: PlanDraft) -> int:

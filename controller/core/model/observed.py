@@ -244,6 +244,7 @@ class Memory:
         not_serving_since: The phase of each VM that does not run or fails a probe, and when it was first observed in it.
         unconfirmed_since: Since when each other VM has been starting or unknown.
         seen_starting: Those of them that Azure was starting meanwhile.
+        marked_at: When each VM was first seen marked for a change in place; None if it was before the first pass.
         requested_at: When Evenkeel last restarted or changed each VM, also after the record of that has ended.
         health_reports: The health of VMs for which the list shows none, and when it was read by name.
         is_first_pass: Whether the latest observation is the first since this process got the fleet; None before it.
@@ -296,6 +297,7 @@ class Memory:
     unconfirmed_since: tuple[tuple[str, datetime], ...] = ()
     seen_starting: frozenset[str] = field(default=frozenset(), kw_only=True)
     requested_at: tuple[tuple[str, datetime], ...] = field(default=(), kw_only=True)
+    marked_at: tuple[tuple[str, datetime | None], ...] = field(default=(), kw_only=True)
     health_reports: tuple[tuple[str, Health, datetime], ...] = ()
     is_first_pass: bool | None = None
     outages: tuple[tuple[str, datetime], ...] = ()

@@ -250,10 +250,12 @@ def test_rollback_in_place_ends(seed: int, *, are_daemons: bool) -> None:
     assert web.sent("create", "delete") == []
 
 
-def test_repair_leaves_rollback_in_place_alone() -> None:
+@pytest.mark.parametrize("policy", [{}, {"replace": "Never"}])
+def test_repair_leaves_rollback_in_place_alone(policy: dict[str, str]) -> None:
     """The process without the earlier template does not put its repair in place of the other's change of an unhealthy VM."""
     repair = {"graceMinutes": 1, "actions": ["Restart"]}
-    web = RunningFleet(replicas=3, update=quick(0), template=with_user_data("a"), repair=repair)
+    update = quick(0, **policy)
+    web = RunningFleet(replicas=3, update=update, template=with_user_data("a"), repair=repair)
     before = web.vms[vm(1)].tags[tags.TEMPLATE]
     web.edit(template=with_user_data("b"))
     web.converge()
