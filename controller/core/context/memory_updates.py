@@ -13,8 +13,10 @@ from controller.core.disruption.disruption_records import is_busy, records_by_na
 from controller.core.disruption.pace import read_pace
 from controller.core.model import interventions, young_spot
 from controller.core.model.availability import AvailabilitySource, Phase, classify, is_off
+from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
+from controller.core.model.reasons import REPAIRS
 from controller.core.model.serials import LATE_REQUEST, number_of
 from controller.core.model.snapshots import set_up_vms
 from controller.core.placement import proven_surge
@@ -192,8 +194,12 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
         memory = young_spot.after_deletions(memory, deleted)
     memory = hook_answers.without_absent_voters(memory, plan.hook_calls)
     outages = dict(memory.outages) | dict.fromkeys(plan.outages, now)
+    # If a mark that a repair has displaced comes back, another process is at work.
+    begun = (work for work in plan.disruptions if work.stage is not Stage.PENDING)
+    repaired = {work.instance for work in begun if work.reason in REPAIRS}
     return replace(
         memory,
+        marked_at=tuple(entry for entry in memory.marked_at if entry[0] not in repaired),
         overshoot_frozen=plan.overshoot_frozen,
         lasting_wait=plan.lasting_wait,
         excused_until=plan.excused_until or memory.excused_until,

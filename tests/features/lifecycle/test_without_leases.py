@@ -268,6 +268,23 @@ def test_repair_leaves_rollback_in_place_alone(policy: dict[str, str]) -> None:
     assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
 
 
+def test_displaced_mark_that_comes_back() -> None:
+    """A new daemon puts its repair in place of a mark that it finds, but leaves the VM alone when the other marks it again."""
+    update, repair = quick(0, replace="Never"), {"graceMinutes": 1, "actions": ["Restart"]}
+    web = RunningFleet(replicas=3, update=update, template=with_user_data("a"), repair=repair)
+    before = web.vms[vm(1)].tags[tags.TEMPLATE]
+    web.edit(template=with_user_data("b"))
+    web.converge()
+    first, second = two(web, 0, are_daemons=True)
+    web.missing = 1
+    web.region.make_unhealthy(vm(1))
+    web.command("undo")
+    web.skip(2)
+    run(web, (first, second, second, second), 0, minutes=2)
+    run(web, (first, second), 0, minutes=25)
+    assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
+
+
 def test_repair_leaves_replacement_alone() -> None:
     """The process that would change an unhealthy VM in place, and last, does not put its repair in place of the other's replacement."""
     repair = {"graceMinutes": 1, "actions": ["Restart"]}
