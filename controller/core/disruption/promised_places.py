@@ -283,6 +283,8 @@ def is_capped_everywhere(context: PlanningContext, member: Member) -> bool:
     cap = context.fleet.placement.cap(context.fleet.count)
     if cap is None or member.name in _successors(context):
         return False
+    if context.health[member.name] is Answer.NO and _surplus(context, context.pools[member.name]):
+        return False  # A surplus VM takes its place.
     others = _promises(context).by_domain(_staying(context) - _count(context, [member]), None)
     return all(others[domain] >= cap for domain in context.topology.eligible)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -1393,3 +1394,18 @@ def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool)
     web.new_process()
     web.run(15)
     assert (web.sent("delete"), web.vms[vm(1)].health) == ([], Health.UNHEALTHY)
+
+
+def test_down_vm_beside_helper_gets_step() -> None:
+    """A broken VM for whose successor the caps leave no zone gets the step, if the additional VM of a restart can take its place."""
+    placement = {"zones": ["1", "2", "3"], "maxSkew": 2, "maxPerZone": 1}
+    web = RunningFleet(placement=placement, update=quick(0, maxSurge=1))
+    web.region.world.store(replace(web.region.vm(vm(3)), zone=web.region.vm(vm(2)).zone))
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(vm(3))
+    web.missing = 1
+    web.run(15)
+    web.edit(NEW)
+    web.converge(90)
+    assert web.images == {NEW: 3}
