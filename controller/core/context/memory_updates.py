@@ -9,16 +9,20 @@ from typing import TYPE_CHECKING
 
 from controller.core.context import hook_answers
 from controller.core.disruption.closed_vms import find_closed
-from controller.core.disruption.disruption_records import is_busy, records_by_name
+from controller.core.disruption.disruption_records import (
+    is_busy,
+    key_of,
+    parse_records,
+    records_by_name,
+)
 from controller.core.disruption.pace import read_pace
-from controller.core.model import interventions, young_spot
+from controller.core.model import interventions, tag_values, young_spot
 from controller.core.model.availability import AvailabilitySource, Phase, classify, is_off
-from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookPhase
 from controller.core.model.observed import FailedRequest
-from controller.core.model.reasons import REPAIRS
 from controller.core.model.serials import LATE_REQUEST, number_of
 from controller.core.model.snapshots import set_up_vms
+from controller.core.model.tags import LEAVING
 from controller.core.placement import proven_surge
 from controller.spec.values import Action
 
@@ -194,12 +198,8 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
         memory = young_spot.after_deletions(memory, deleted)
     memory = hook_answers.without_absent_voters(memory, plan.hook_calls)
     outages = dict(memory.outages) | dict.fromkeys(plan.outages, now)
-    # If a mark that a repair has displaced comes back, another process is at work.
-    begun = (work for work in plan.disruptions if work.stage is not Stage.PENDING)
-    repaired = {work.instance for work in begun if work.reason in REPAIRS}
     return replace(
         memory,
-        marked_at=tuple(entry for entry in memory.marked_at if entry[0] not in repaired),
         overshoot_frozen=plan.overshoot_frozen,
         lasting_wait=plan.lasting_wait,
         excused_until=plan.excused_until or memory.excused_until,
@@ -217,6 +217,18 @@ def after_plan(memory: Memory, plan: Plan, now: datetime) -> Memory:
         ),
         outages=tuple((where, min(now, moment)) for where, moment in outages.items()),
     )
+
+
+def without_displaced_marks(
+    memory: Memory, observed: Observed, stored: Mapping[str, str]
+) -> Memory:
+    """Forget the marks that the ``stored`` tags no longer have. If one comes back, another process is at work."""
+    if not memory.marked_at:
+        return memory
+    records = parse_records(tag_values.joined(stored, LEAVING))
+    keys = {record.key for record in records if record.action is Action.UPDATE}
+    marked = {vm.name for vm in observed.owned if key_of(vm) in keys}
+    return replace(memory, marked_at=tuple(one for one in memory.marked_at if one[0] in marked))
 
 
 def after_request(memory: Memory, subject: str, failure: FailedRequest | None) -> Memory:

@@ -123,6 +123,7 @@ async def execute(work: ExecutionContext, memory: Memory) -> Execution:
     memory = exact_times.after_pass(
         progress.memory, work.fleet, work.observed, stored, work.clock.now
     )
+    memory = memory_updates.without_displaced_marks(memory, work.observed, stored)
     return Execution(progress.outcomes, memory)
 
 

@@ -268,9 +268,10 @@ def test_repair_leaves_rollback_in_place_alone(policy: dict[str, str]) -> None:
     assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
 
 
-def test_displaced_mark_that_comes_back() -> None:
-    """A new daemon puts its repair in place of a mark that it finds, but leaves the VM alone when the other marks it again."""
-    update, repair = quick(0, replace="Never"), {"graceMinutes": 1, "actions": ["Restart"]}
+def _marked_for_rollback() -> tuple[RunningFleet, Process, Process, str]:
+    """Return a fleet whose unhealthy VM the first daemon has marked for a change in place, and the template to return to."""
+    update = quick(0, replace="Never") | {"progressDeadlineMinutes": 30}
+    repair = {"graceMinutes": 1, "actions": ["Restart"]}
     web = RunningFleet(replicas=3, update=update, template=with_user_data("a"), repair=repair)
     before = web.vms[vm(1)].tags[tags.TEMPLATE]
     web.edit(template=with_user_data("b"))
@@ -280,9 +281,28 @@ def test_displaced_mark_that_comes_back() -> None:
     web.region.make_unhealthy(vm(1))
     web.command("undo")
     web.skip(2)
-    run(web, (first, second, second, second), 0, minutes=2)
-    run(web, (first, second), 0, minutes=25)
+    asyncio.run(first.one_pass())
+    return web, first, second, before
+
+
+def test_displaced_mark_that_comes_back() -> None:
+    """A new daemon puts its repair in place of a mark that it finds, but leaves the VM alone when the other marks it again."""
+    web, first, second, before = _marked_for_rollback()
+    run(web, (second, second, second, first), 0, minutes=2)
+    run(web, (second, first), 0, minutes=25)
     assert web.vms[vm(1)].tags[tags.TEMPLATE] == before
+
+
+def test_failed_write_delays_no_repair() -> None:
+    """A mark that is still there because the repair could not be recorded is not taken for the work of another process."""
+    web, _, second, _ = _marked_for_rollback()
+    second.provider = failing = FailingOnce(
+        web.provider,
+        lambda change: change.call is Call.PUT_GROUP and "u/r" in change.request.tags[tags.LEAVING],
+        Transient("RetryableError", "try again"),
+    )
+    run(web, (second,), 0, minutes=6)
+    assert (failing.has_failed, web.names("restart")) == (True, [vm(1)])
 
 
 def test_repair_leaves_replacement_alone() -> None:
