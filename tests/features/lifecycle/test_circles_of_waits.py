@@ -1396,16 +1396,17 @@ def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool)
     assert (web.sent("delete"), web.vms[vm(1)].health) == ([], Health.UNHEALTHY)
 
 
-def test_down_vm_beside_helper_gets_step() -> None:
-    """A broken VM for whose successor the caps leave no zone gets the step, if the additional VM of a restart can take its place."""
+@pytest.mark.parametrize(("unavailable", "minutes_down"), [(0, 15), (1, 0)])
+def test_down_vm_beside_helper_gets_step(unavailable: int, minutes_down: int) -> None:
+    """A broken VM for whose successor the cap leaves no zone gets the step beside the additional VM of a restart, and the cap holds."""
     placement = {"zones": ["1", "2", "3"], "maxSkew": 2, "maxPerZone": 1}
-    web = RunningFleet(placement=placement, update=quick(0, maxSurge=1))
+    web = RunningFleet(placement=placement, update=quick(0, maxSurge=1, maxUnavailable=unavailable))
     web.region.world.store(replace(web.region.vm(vm(3)), zone=web.region.vm(vm(2)).zone))
     web.edit(operations=[RESTART | {"members": [vm(1)]}])
-    web.until(lambda: web.sent("create"))
+    web.run(1)
     web.region.make_unhealthy(vm(3))
     web.missing = 1
-    web.run(15)
+    web.run(minutes_down)
     web.edit(NEW)
     web.converge(90)
-    assert web.images == {NEW: 3}
+    assert (web.images, set(web.zones.values())) == ({NEW: 3}, {1})
