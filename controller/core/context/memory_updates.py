@@ -104,6 +104,7 @@ def _requested_at(
 def _marked_at(
     memory: Memory, observed: Observed, now: datetime
 ) -> tuple[tuple[str, datetime | None], ...]:
+    """Return when each mark for a change in place appeared. One that the first pass finds gets no time: its process may be gone."""
     known, moment = dict(memory.marked_at), None if memory.is_first_pass is None else now
     records = records_by_name(observed).items()
     marked = (name for name, record in records if record.action is Action.UPDATE)

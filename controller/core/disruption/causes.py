@@ -158,6 +158,7 @@ def _rank(context: PlanningContext, candidate: Candidate) -> int:
     is_given_up = is_down or context.availability[member.name].is_overdue(context.now)
     has_broken_template = reason is Reason.FAILED or (reason is Reason.DRIFTED and is_given_up)
     # A process that has the earlier template may be doing the work, perhaps in place.
+    # With ``replace: Never``, the wait for that process has the reason InProgress.
     lacks_template = waits_for in {Prevented.TEMPLATE_UNKNOWN, Prevented.IN_PROGRESS}
     is_in_hand = is_possible or ((has_begun or is_marked) and lacks_template)
     replaces_broken_vm = (has_broken_template and is_in_hand) or (cures and is_marked)

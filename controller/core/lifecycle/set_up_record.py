@@ -50,7 +50,7 @@ def new_tag_value(context: PlanningContext, draft: PlanDraft) -> str:
     has_news = any(vm.name in done and not vm.set_up for vm in created)
     is_installing = draft.installing or any(isinstance(step, Install) for step in draft.steps)
     known = parse_set_up(tag_values.read(context.observed, SET_UP))
-    # The age of such a VM must decide only once.
+    # A VM that the tag takes for an earlier one of its name is judged by its age. Record the result before that changes.
     is_mistaken = known is not None and any(known.mistakes(vm.instance) for vm in created)
     needs_update = is_mistaken or (has_news and not is_installing)
 
