@@ -11,6 +11,7 @@ import json
 import math
 from collections import Counter
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from controller.core.disruption import disruption_records
@@ -215,11 +216,16 @@ class RunningFleet:
 
     def ask(self, *names: str, action: Action = Action.REPLACE) -> None:
         """Write the request of a command for single VMs."""
+        self._change_records(partial(disruption_records.request, action=action), names)
+
+    def withdraw(self, *names: str) -> None:
+        """Write what such a command writes with ``--cancel``."""
+        self._change_records(disruption_records.withdraw, names)
+
+    def _change_records(self, change: Callable[..., Any], names: tuple[str, ...]) -> None:
         observed = self.preview().observed
         members = [one for one in observed.members if one.name in names]
-        found = disruption_records.request(
-            disruption_records.read_records(observed), members, action
-        )
+        found = change(disruption_records.read_records(observed), members)
         self.write_tags(
             tag_values.with_value(self.tags, tags.LEAVING, disruption_records.format_records(found))
         )

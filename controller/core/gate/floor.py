@@ -122,7 +122,8 @@ def is_last(ledger: Ledger, member: Member) -> bool:
 def stands_in(ledger: Ledger, proposal: Proposal) -> Blocked | None:
     """Return that a VM of a removed pool is kept, because the other pools lack VMs that it may stand in for."""
     context, member = ledger.context, proposal.member
-    answer = context.serving[member.name]
+    is_interrupted = member.name in ledger.counts.unseen
+    answer = (context.health if is_interrupted else context.serving)[member.name]
     lacking = {
         pool.name: missing
         for pool in context.fleet.pools

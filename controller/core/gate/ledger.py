@@ -163,7 +163,9 @@ def ledger_for_removed_pools(context: PlanningContext) -> Ledger:
     by_phase = context.by_phase
     voters = (*by_phase.active, *by_phase.outside)
     promises = for_scale_in_of(context, voters) if context.fleet.quorum else None
-    return replace(open_ledger(context, by_phase.active), promises=promises)
+    ledger = open_ledger(context, by_phase.active)
+    counts = replace(ledger.counts, unseen=ledger.counts.unseen | _interrupted(context))
+    return replace(ledger, counts=counts, promises=promises)
 
 
 def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> Ledger:
@@ -185,19 +187,24 @@ def ledger_for_scale_in(context: PlanningContext, counted: Sequence[Member]) -> 
     with_places = (*counted, *being_restarted(context))
     promises = None if is_as_before else for_scale_in_of(context, with_places)
     ledger = open_ledger(context, (*counted, *replaced))
-    # The floor keeps an interrupted VM as if it served. Otherwise the scale-in could delete any VM that a restart, with its lower
-    # floor, has taken out, or would take over its drain only to undo it.
-    interrupted = {name for name in context.disruption_records if _is_interrupted(context, name)}
     # A degraded one was in doubt before its hook closed it. A stricter floor now would undo its drain, again and again.
     closed = (vm.name for vm in counted if vm.is_closed)
     degraded = (name for name in closed if context.availability[name].phase is Phase.DEGRADED)
-    unseen = ledger.counts.unseen | interrupted
+    unseen = ledger.counts.unseen | _interrupted(context)
     counts = replace(ledger.counts, unseen=unseen, unseen_in_doubt=frozenset(degraded))
     # A VM and its successor count once. Otherwise a VM that serves, or soon will, could go in place of one that is down.
     successors = {vm.instance.tags.get(REPLACES): vm.name for vm in counted}
     for member in (vm for vm in replaced if vm.name in successors):
         counts = counts.with_pair_as_one(member, successors[member.name])
     return replace(ledger, counts=counts, keepers=keepers, promises=promises)
+
+
+def _interrupted(context: PlanningContext) -> set[str]:
+    """Return the VMs that the floor keeps as if they served.
+
+    Otherwise an edit could delete any VM that a restart, with its lower floor, has taken out, or take over its drain only to undo it.
+    """
+    return {name for name in context.disruption_records if _is_interrupted(context, name)}
 
 
 def _is_interrupted(context: PlanningContext, name: str) -> bool:

@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from controller.core.disruption import disruption_records
-from controller.core.model import tag_values, tags
 from controller.core.model.steps import Create
 from controller.spec.values import Action
 from providers.base import Priority
@@ -220,10 +218,7 @@ def test_withdrawn_request_ends_the_stall() -> None:
     web.ask(vm(1), action=Action.RESTART)
     assert _reasons(web.watch(30)[-1:]) == {"Refused"}
 
-    restarted = (member for member in web.last.observed.members if member.name == vm(1))
-    left = disruption_records.withdraw(tuple(web.disruption_records.values()), restarted)
-    text = disruption_records.format_records(left)
-    web.write_tags(tag_values.with_value(web.tags, tags.LEAVING, text))
+    web.withdraw(vm(1))
 
     assert _reasons(web.watch(60)[-1:]) == {"InstancesDrained"}
 

@@ -560,6 +560,24 @@ def test_removed_pool_gets_its_traffic_back() -> None:
     assert vm(3) in web.serving
 
 
+@pytest.mark.parametrize("action", [Action.DRAIN, Action.RESTART])
+def test_removed_pool_keeps_a_returning_vm(action: Action) -> None:
+    """A VM of a removed pool that is on its way back from a drain or a restart stays until the VMs of the other pool serve."""
+    spec = pools(a=2, b=2)
+    spec["pools"][1]["template"] = template(NEW)
+    web = RunningFleet(**spec, update=quick(maxSurge=2, maxUnavailable=1))
+    web.ask(vm(3), action=action)
+    web.until(lambda: web.sent("drain", "restart"))
+    if action is Action.DRAIN:
+        web.run(3)
+        web.withdraw(vm(3))
+    web.edit(**pools(a=4))
+    web.metadata["annotations"] = {"evenkeel/approve": web.preview().plan.approval.token}
+    web.edit()
+    web.converge()
+    assert min(request.serving for request in web.sent("delete")) == 4
+
+
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
