@@ -52,6 +52,12 @@ def find_closed(observed: Observed, now: datetime) -> set[str]:
     }
 
 
+def may_be_closed(observed: Observed, member: Member, now: datetime) -> bool:
+    """Whether a VM fails a probe that a drain hook may make fail, even if it is judged by that probe."""
+    is_unhealthy = classify(member.instance, now) is Phase.UNHEALTHY
+    return is_unhealthy and number_of(member) in read_closing(observed)
+
+
 def read_closing(observed: Observed) -> dict[int, datetime | None]:
     """Return the VMs whose probe a hook may make fail, by serial number, with when ``Cancel`` was done."""
     # ``maybe_drained`` is empty unless the tags are lost. Then only the backend pools show which VMs were drained.

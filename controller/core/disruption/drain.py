@@ -202,7 +202,9 @@ def _after_traffic(
             _call(context, member, hook, HookPhase.DRAIN, identity, deadline)
             for hook in drain.hooks
         )
-        return _by_hooks(context, record, calls, deadline, is_over=is_over)
+        # The probe of a VM that a person has drained counts, but its failure proves nothing here either.
+        is_dead = is_down and not closed_vms.may_be_closed(context.observed, member, context.now)
+        return _by_hooks(context, record, calls, deadline, is_over=is_over, is_dead=is_dead)
     if is_over or not pools.has_any:
         return DrainState()
     if context.now < deadline:
@@ -219,6 +221,7 @@ def _by_hooks(
     deadline: datetime,
     *,
     is_over: bool,
+    is_dead: bool,
 ) -> DrainState:
     """Only answers of this pass count, because a VM may have got new work since an earlier one."""
     answers = {call: hook_answers.last_answer(context.memory, call) for call in calls}
@@ -229,10 +232,8 @@ def _by_hooks(
         if answer and answer.result is HookResult.UNDEFINED:
             return DrainState(Blocked(Prevented.DRAIN_STUCK, words), calls=calls)
         is_done = hook_answers.is_done(answer)
-        is_dead = context.now >= deadline and context.health[call.member] is Answer.NO
-        is_excused = is_over or (
-            is_dead and answer is not None and answer.result is HookResult.FAILED
-        )
+        has_failed = answer is not None and answer.result is HookResult.FAILED
+        is_excused = is_over or (is_dead and has_failed and context.now >= deadline)
         if hook_answers.is_current(answer, context.now) and (is_excused or is_done):
             continue
         if context.now >= deadline and answer and not (is_over or answer.result is HookResult.DONE):

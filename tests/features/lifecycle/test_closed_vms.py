@@ -215,6 +215,20 @@ def test_dead_vm_stands_in_for_no_other(*, fails_probe: bool) -> None:
     assert (web.names("delete"), len(web.serving)) == ([vm(1)], 4)
 
 
+@pytest.mark.parametrize("work", ["replacement", "scale-in"])
+def test_drained_vm_is_not_taken_for_dead(work: str) -> None:
+    """With `onFailure: Wait`, a VM that a person has drained is not deleted when its hook has closed it and then fails."""
+    web = ClosingFleet(replicas=4)
+    web.edit(drain=web.spec["drain"] | {"onFailure": "Wait"})
+    web.ask(vm(1), action=Action.DRAIN)
+    web.close_first_vm()
+    web.hooks.scripts["close"] = HookResult.FAILED
+    _, begin = WORK[work]
+    begin(web)
+    web.run(30)
+    assert (web.names("delete"), web.stalled) == ([], "DrainStuck")
+
+
 def test_passed_probe_shows_a_later_death() -> None:
     """A VM that passes its probe after the hook and then dies is not kept for a hook that fails, despite `onFailure: Wait`."""
     web = ClosingFleet(fails_probe=False, replicas=4)
