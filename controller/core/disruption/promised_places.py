@@ -283,7 +283,9 @@ def is_capped_everywhere(context: PlanningContext, member: Member) -> bool:
     cap = context.fleet.placement.cap(context.fleet.count)
     if cap is None or member.name in _successors(context):
         return False
-    if context.health[member.name] is Answer.NO and _surplus(context, context.pools[member.name]):
+    if context.health[member.name] is not Answer.YES and _surplus(
+        context, context.pools[member.name]
+    ):
         return False  # A surplus VM takes its place.
     others = _promises(context).by_domain(_staying(context) - _count(context, [member]), None)
     return all(others[domain] >= cap for domain in context.topology.eligible)
@@ -383,7 +385,7 @@ def _waits_for_helpers(context: PlanningContext, member: Member) -> Blocked | No
     pool, origin = _place(context, member)
     helpers = [vm for vm in _helpers(context) if _place(context, vm)[0] == pool]
     broken = [
-        _broken_by_helper(context, pool, origin, domain)
+        _promises(context).broken_by_move(_lasting(context), pool, origin, domain)
         for domain in context.domains(vm for vm in helpers if vm.is_normal)
     ]
     if not (broken and all(broken)):
@@ -402,20 +404,10 @@ def _weakened_by_helper(context: PlanningContext, member: Member) -> Blocked | N
     if helper is None:
         return None
     target = context.topology.domain_of(helper)
-    promise = _broken_by_helper(context, pool, origin, target)
+    promise = _promises(context).broken_by_move(_lasting(context), pool, origin, target)
     doubt = "" if context.health[member.name] is Answer.YES else "it may work, and "
     words = f"{doubt}{helper.name} would weaken {promise} in its place"
     return Blocked(Prevented.AVAILABILITY, words) if promise else None
-
-
-def _broken_by_helper(context: PlanningContext, pool: str, origin: str, target: str) -> str | None:
-    """Name what gets worse if a helper in ``target`` stays. Unlike a successor, it may be in a domain that has been filled since."""
-    promises, counts = _promises(context), _lasting(context)
-    cap = context.fleet.placement.cap(context.fleet.count)
-    is_full = cap is not None and promises.by_domain(counts, None)[target] >= cap
-    if is_full and target not in promises.homes(counts, pool, origin):
-        return f"the cap on VMs in {context.topology.name(target)}"
-    return promises.broken_by_move(counts, pool, origin, target)
 
 
 def _has_successors(context: PlanningContext, pool: str) -> bool:

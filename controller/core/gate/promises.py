@@ -1,4 +1,4 @@
-"""What a spec promises about the spread of its VMs: the quorum, ``spare: Zone`` and ``maxSkew``.
+"""What a spec promises about the spread of its VMs: the quorum, ``spare: Zone``, ``maxSkew`` and the cap on a domain.
 
 Everything here is judged by counts of VMs alone. Excluded domains take no part.
 """
@@ -125,6 +125,9 @@ class Promises:
         limit = self.fleet.placement.max_skew
         for scope, name in ((None, "maxSkew"), (pool, f"maxSkew of pool {pool}")):
             yield name, spread.skew(self.by_domain(counts, scope), self._layout()) - limit
+        if (cap := self.fleet.placement.cap(self.fleet.count)) is not None:
+            excess = (max(0, number - cap) for number in self.by_domain(counts, None).values())
+            yield "the cap on VMs", sum(excess)
 
     def _layout(self) -> spread.Layout:
         return spread.Layout({}, self.domains, self.fleet.placement.weights)

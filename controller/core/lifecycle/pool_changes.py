@@ -103,11 +103,14 @@ def remove_members(
     requested = read_entries(context.observed)
     admitted: list[Proposal] = []
     for_quarantine: list[Member] = []
-    # The last ones are kept, and those should be the best.
+    marked = context.marked_for_scale_in
+
+    def rank(vm: Member) -> tuple[bool, int, bool]:
+        """The last ones are kept, and those should be the best. A begun drain goes on, or two VMs would take turns."""
+        return vm.name not in first, state_rank(context, vm), vm.name not in marked
+
     newest_first = outside[::-1]
-    for member in sorted(
-        newest_first, key=lambda vm: (vm.name not in first, state_rank(context, vm))
-    ):
+    for member in sorted(newest_first, key=rank):
         why = f"its pool {member.pool} is no longer in the spec"
         is_early = member.name in first
         proposal = Proposal(member, Kind.POOL_REMOVAL, Reason.POOL_REMOVED, why, early=is_early)

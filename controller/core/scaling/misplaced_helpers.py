@@ -1,4 +1,4 @@
-"""The additional VM of a restart does not take the place of a lost or replaced VM if that breaks ``maxSkew``.
+"""The additional VM of a restart does not take the place of a lost or replaced VM if that breaks ``maxSkew`` or a cap.
 
 It serves on without counting, so the place gets a VM of its own. Then it is surplus, as it was before the loss.
 """
@@ -78,7 +78,7 @@ def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list
 def _is_better(
     context: PlanningContext, pool: str, origin: str, target: str, gone: Collection[str] = ()
 ) -> bool:
-    """Whether this move of a VM would bring the spread nearer to ``maxSkew``. The other promises have the moves of ``kept_promises``."""
+    """Whether this move of a VM would bring the spread nearer to ``maxSkew`` or a cap. Other promises have the moves of ``kept_promises``."""
     topology = context.topology
     promises = Promises(context.fleet, topology.eligible)
     if context.fleet.quorum or promises.survival(pool):

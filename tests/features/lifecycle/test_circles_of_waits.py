@@ -1396,17 +1396,34 @@ def test_recovery_is_recorded_before_hooks(health: Health, *, is_degraded: bool)
     assert (web.sent("delete"), web.vms[vm(1)].health) == ([], Health.UNHEALTHY)
 
 
-@pytest.mark.parametrize(("unavailable", "minutes_down"), [(0, 15), (1, 0)])
-def test_down_vm_beside_helper_gets_step(unavailable: int, minutes_down: int) -> None:
-    """A broken VM for whose successor the cap leaves no zone gets the step beside the additional VM of a restart, and the cap holds."""
+@pytest.mark.parametrize(
+    ("health", "unavailable", "minutes_up", "minutes_down"),
+    [(Health.UNHEALTHY, 0, 1, 15), (Health.UNHEALTHY, 1, 1, 0), (Health.UNKNOWN, 0, 2, 0)],
+)
+def test_down_vm_beside_helper_gets_step(
+    health: Health, unavailable: int, minutes_up: int, minutes_down: int
+) -> None:
+    """A broken or silent VM gets the step beside the additional VM of a restart if the cap leaves no zone for its successor."""
     placement = {"zones": ["1", "2", "3"], "maxSkew": 2, "maxPerZone": 1}
     web = RunningFleet(placement=placement, update=quick(0, maxSurge=1, maxUnavailable=unavailable))
     web.region.world.store(replace(web.region.vm(vm(3)), zone=web.region.vm(vm(2)).zone))
     web.edit(operations=[RESTART | {"members": [vm(1)]}])
-    web.run(1)
-    web.region.make_unhealthy(vm(3))
+    web.run(minutes_up)
+    set_health(web, vm(3), health)
     web.missing = 1
     web.run(minutes_down)
     web.edit(NEW)
     web.converge(90)
     assert (web.images, set(web.zones.values())) == ({NEW: 3}, {1})
+
+
+def test_helper_leaves_a_full_zone() -> None:
+    """The additional VM of a restart does not stay above the cap in place of a silent VM that is replaced."""
+    placement = {"zones": ["1", "2", "3"], "maxSkew": 2, "maxPerZone": 1}
+    web = RunningFleet(placement=placement, update=quick(0, maxSurge=1, maxUnavailable=0))
+    web.edit(operations=[RESTART | {"members": [vm(1)]}])
+    web.until(lambda: web.sent("create"))
+    set_health(web, vm(3), Health.UNKNOWN)
+    web.ask(vm(3))
+    web.converge()
+    assert (vm(3) in web.vms, list(web.zones.values())) == (False, [1, 1, 1])

@@ -578,6 +578,22 @@ def test_removed_pool_keeps_a_returning_vm(action: Action) -> None:
     assert min(request.serving for request in web.sent("delete")) == 4
 
 
+def test_removed_pool_completes_one_drain() -> None:
+    """If only one VM of a removed pool may go, two do not take turns in being drained."""
+    spec = pools(a=2, b=2)
+    spec["pools"][1]["template"] = template(NEW)
+    limits = quick(maxSurge=0, maxUnavailable=1)
+    web = RunningFleet(**spec, drain={"timeoutMinutes": 5}, update=limits)
+    web.ask(vm(3))
+    web.until(lambda: web.sent("drain"))
+    web.scenario(quotas={"cores": 0})
+    web.edit(**pools(a=3))
+    web.metadata["annotations"] = {"evenkeel/approve": web.preview().plan.approval.token}
+    web.edit()
+    web.run(30)
+    assert (len(web.sent("delete")), len(web.serving), web.stalled) == (1, 3, "Quota")
+
+
 def test_late_request_of_an_undone_drain() -> None:
     """A VM gets its connections back if the request that stops them arrives only after its drain was undone."""
     web = RunningFleet(drain={"timeoutMinutes": 5})
