@@ -170,11 +170,10 @@ def _with_cause(
     )
     if not is_circle:
         # Work that waits for its turn behind a VM that is down, or cannot be created, waits for that VM.
-        refusal = None if missing else _refusal(plan)
-        wait = for_vms or replace(
-            waits[0], reason=refusal.reason if refusal else Prevented.AVAILABILITY
-        )
-        return replace(wait, detail="; ".join((_with_name(wait), *causes)))
+        wait = for_vms or replace(waits[0], reason=Prevented.AVAILABILITY)
+        refusal = None if missing or wait.reason is Prevented.QUORUM else _refusal(plan)
+        words = "; ".join((_with_name(wait), *causes))
+        return replace(wait, reason=(refusal or wait).reason, detail=words)
     first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
     words = "; ".join((*map(_with_name, first_of_each), *causes))
     return Blocked(Prevented.DEADLOCK, f"all work waits for other work of this fleet: {words}")

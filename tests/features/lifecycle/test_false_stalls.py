@@ -434,7 +434,7 @@ def test_job_hides_no_lack_of_capacity() -> None:
     web.run(5)
     web.scenario(capacity=(CapacityLimit(0),))
     web.edit(operations=[{"id": "restart", "do": "Restart", "members": [vm(1)]}])
-    assert stall_before(web, lambda: web.minute > 90) == "Availability"
+    assert stall_before(web, lambda: web.minute > 90) == "NoCapacity"
 
 
 def test_earlier_refusal_prolongs_no_stall() -> None:

@@ -181,7 +181,7 @@ def test_wait_for_a_successor_without_capacity() -> None:
     web.scenario(capacity=(CapacityLimit(0),))
     web.ask(vm(1))
     web.until(lambda: web.stalled, minutes=40)
-    assert (web.stalled, "no VM can be created" in web.said) == ("Availability", True)
+    assert (web.stalled, "no VM can be created" in web.said) == ("NoCapacity", True)
 
 
 @pytest.mark.parametrize("zones", [["1"], ["1", "2", "3"]])
