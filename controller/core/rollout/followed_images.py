@@ -298,7 +298,8 @@ def _with_results(
     context: PlanningContext, pools: Sequence[Pool], progress: Mapping[str, Progress]
 ) -> list[Entry]:
     image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
-    results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
+    ended = (*_stored_progress(context, image, own), *own)
+    results = {one.image: Result.FAILED for one in ended if one.is_followed and one.has_failed}
     is_settled = all(_is_settled(context, pool, progress[pool.name]) for pool in pools)
     reached = (_reached(context, pool, progress[pool.name]) for pool in pools)
     lowest = min(filter(None, reached), key=order, default="")
@@ -315,6 +316,16 @@ def _with_results(
         if one.result is not Result.SEEN or order(one.version) > passed
     )
     return image_history.of_image(kept, image)
+
+
+def _stored_progress(
+    context: PlanningContext, image: str, own: Sequence[Progress]
+) -> Iterator[Progress]:
+    """Yield what the pools had before this plan, with this image. An edit or a later version can end an undo that no pass has seen."""
+    history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    recorded = {entry.version for entry in image_history.of_image(history, image)}
+    stored = map(read_progress(context.observed).get, (progress.key for progress in own))
+    return (progress for progress in stored if progress and progress.image in recorded)
 
 
 def _reached(context: PlanningContext, pool: Pool, progress: Progress) -> str:

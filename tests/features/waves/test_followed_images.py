@@ -415,6 +415,23 @@ def test_edit_during_an_undo() -> None:
     assert web.images == {first: 2}
 
 
+@pytest.mark.parametrize("event", ["edit", "version"])
+def test_undo_that_no_pass_has_seen(event: str) -> None:
+    """An undone version leaves the fleet for good, also if an edit or a later version that is skipped comes before the next pass."""
+    web, first = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images == {V1: 2} and web.last.converged)
+    web.command("undo")
+    if event == "edit":
+        web.edit(template=template("latest", userData={"inline": "second"}))
+    else:
+        web.region.publish_image(V2)
+        web.one_pass()
+        web.edit(update=_following(minAgeDays=0, skip=[V2]))
+    web.run(30)
+    assert (web.images, web.last.converged) == ({first: 2}, True)
+
+
 def test_edit_during_a_good_version() -> None:
     """A VM that serves with a new version gets an edit in place, and does not go back to the earlier version."""
     update = _following(minAgeDays=0) | {"steps": [{"members": 1, "bakeMinutes": 10}]}
