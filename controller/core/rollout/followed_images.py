@@ -12,7 +12,13 @@ from controller.core.model import tag_values
 from controller.core.model.tags import IMAGES, created_from
 from controller.core.rollout import edits, failures, image_history, members, versions, wave_turn
 from controller.core.rollout.image_history import Entry, Result, order
-from controller.core.rollout.progress import IMAGE_VERSION, Progress, State, read_progress
+from controller.core.rollout.progress import (
+    IMAGE_VERSION,
+    Progress,
+    State,
+    key_of_pool,
+    read_progress,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -298,7 +304,7 @@ def _with_results(
     context: PlanningContext, pools: Sequence[Pool], progress: Mapping[str, Progress]
 ) -> list[Entry]:
     image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
-    ended = (*_stored_progress(context, image, own), *own)
+    ended = (*_stored_progress(context, pools), *own)
     results = {one.image: Result.FAILED for one in ended if one.is_followed and one.has_failed}
     is_settled = all(_is_settled(context, pool, progress[pool.name]) for pool in pools)
     reached = (_reached(context, pool, progress[pool.name]) for pool in pools)
@@ -318,14 +324,14 @@ def _with_results(
     return image_history.of_image(kept, image)
 
 
-def _stored_progress(
-    context: PlanningContext, image: str, own: Sequence[Progress]
-) -> Iterator[Progress]:
-    """Yield what the pools had before this plan, with this image. An edit or a later version can end an undo that no pass has seen."""
-    history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
-    recorded = {entry.version for entry in image_history.of_image(history, image)}
-    stored = map(read_progress(context.observed).get, (progress.key for progress in own))
-    return (progress for progress in stored if progress and progress.image in recorded)
+def _stored_progress(context: PlanningContext, pools: Sequence[Pool]) -> Iterator[Progress]:
+    """Yield what pools had before this plan, with the same image. An edit or a later version can end an undo that no pass has seen."""
+    stored, image = read_progress(context.observed), image_history.image_id(pools[0].template)
+    known = (*map(versions.version_of, pools), *context.observed.versions)
+    for progress in filter(None, (stored.get(key_of_pool(pool.name)) for pool in pools)):
+        before = versions.find_version(known, progress.target)
+        if before and image_history.image_id(before.template) == image:
+            yield progress
 
 
 def _reached(context: PlanningContext, pool: Pool, progress: Progress) -> str:

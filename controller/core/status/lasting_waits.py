@@ -31,6 +31,7 @@ from controller.core.status.failing_creations import only_creates, tries
 from controller.core.status.remedies import ADVICE_IF_UNHEARD
 from controller.core.status.spec_match import is_moving, left_to_rollout, will_change
 from controller.spec.values import Action
+from providers.azure_errors import AllocationFailure, allocation_failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -171,7 +172,8 @@ def _with_cause(
     if not is_circle:
         # Work that waits for its turn behind a VM that is down, or cannot be created, waits for that VM.
         wait = for_vms or replace(waits[0], reason=Prevented.AVAILABILITY)
-        refusal = None if missing or wait.reason is Prevented.QUORUM else _refusal(plan)
+        lacks_only_successor = not missing and wait.reason is not Prevented.QUORUM
+        refusal = _refusal(context, plan) if lacks_only_successor else None
         words = "; ".join((_with_name(wait), *causes))
         return replace(wait, reason=(refusal or wait).reason, detail=words)
     first_of_each = {wait.reason: wait for wait in reversed(waits)}.values()
@@ -277,18 +279,23 @@ def _is_about_creation(context: PlanningContext, plan: Plan) -> bool:
     return bool(needs_successor or is_requested or next_attempts(plan))
 
 
-def _earlier_refusal(context: PlanningContext, plan: Plan) -> str:
-    """Say how Azure has refused the creations before, as far as a new process can see; empty if it has not."""
+def _earlier_refusal(context: PlanningContext, plan: Plan) -> Blocked | None:
+    """Return how Azure has refused the creations before, as far as a new process can see."""
     long_ago = context.now - PROGRESS_DEADLINE
     for member in context.by_phase.failed:
         failure, created = member.instance.failure, member.instance.created_at
         is_old = created is not None and created < long_ago
         is_current = member.name in plan.victims and not _precedes_edit(context, member)
         if failure and is_old and is_current and _is_missed(context, plan, member):
-            return f"the creation of {member.name} has failed: {failure.code}"
+            return _refused(f"the creation of {member.name} has failed", failure.code)
     repeated = [refusal for refusal in context.memory.half_open if refusal.failures > 1]
     is_retry = plan.creates and _repeats(plan, repeated)
-    return f"Azure keeps refusing it: {repeated[0].code}" if is_retry else ""
+    return _refused("Azure keeps refusing it", repeated[0].code) if is_retry else None
+
+
+def _refused(words: str, code: str) -> Blocked:
+    is_for_quota = allocation_failure(code) is AllocationFailure.QUOTA
+    return Blocked(Prevented.QUOTA if is_for_quota else Prevented.NO_CAPACITY, f"{words}: {code}")
 
 
 def _precedes_edit(context: PlanningContext, failed: Member) -> bool:
@@ -407,10 +414,8 @@ def _causes(context: PlanningContext, plan: Plan, missing: Sequence[Member]) -> 
         names = some([member.name for member in missing])
         cause, advice = _cause_and_advice(context, missing[0])
         yield f"not available: {names} ({cause}); {advice}"
-    if refusal := _refusal(plan):
+    if refusal := _refusal(context, plan):
         yield f"no VM can be created: {refusal.detail}"
-    elif earlier := _earlier_refusal(context, plan):
-        yield f"no VM can be created: {earlier}"
 
 
 def _cause_and_advice(context: PlanningContext, missing: Member) -> tuple[str, str]:
@@ -421,9 +426,10 @@ def _cause_and_advice(context: PlanningContext, missing: Member) -> tuple[str, s
     return found.cause or "it is out of service", advice
 
 
-def _refusal(plan: Plan) -> Blocked | None:
-    """Return the first reason why a VM is not created."""
-    return next((blocked for blocked in plan.obstacles if blocked.stops_creation), None)
+def _refusal(context: PlanningContext, plan: Plan) -> Blocked | None:
+    """Return the first reason why a VM is not created, also while that is tried again."""
+    found = (blocked for blocked in plan.obstacles if blocked.stops_creation)
+    return next(found, None) or _earlier_refusal(context, plan)
 
 
 def _with_name(wait: Blocked) -> str:

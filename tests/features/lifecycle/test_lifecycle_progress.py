@@ -182,6 +182,7 @@ def test_wait_for_a_successor_without_capacity() -> None:
     web.ask(vm(1))
     web.until(lambda: web.stalled, minutes=40)
     assert (web.stalled, "no VM can be created" in web.said) == ("NoCapacity", True)
+    assert set(web.stalls_of_single_passes(12)) == {"NoCapacity"}
 
 
 @pytest.mark.parametrize("zones", [["1"], ["1", "2", "3"]])

@@ -432,6 +432,25 @@ def test_undo_that_no_pass_has_seen(event: str) -> None:
     assert (web.images, web.last.converged) == ({first: 2}, True)
 
 
+def test_undo_spares_another_image() -> None:
+    """If a pool changes its image after an undo, the version of the same name of that image still reaches other pools."""
+    spec, other = pools("latest", a=1, b=1), template("latest")
+    other["image"]["sku"] = "minimal"
+    spec["pools"][1]["template"] = other
+    web = RunningFleet(**spec, update=_following(minAgeDays=0))
+    web.command("pause", "b")
+    web.region.publish_image(V1)
+    web.run(20)
+    web.command("undo", "a")
+    web.run(15)
+    spec["pools"][0]["template"] = other
+    web.edit(**spec)
+    web.run(15)
+    web.command("resume", "b")
+    web.run(30)
+    assert web.images == {V1: 2}
+
+
 def test_edit_during_a_good_version() -> None:
     """A VM that serves with a new version gets an edit in place, and does not go back to the earlier version."""
     update = _following(minAgeDays=0) | {"steps": [{"members": 1, "bakeMinutes": 10}]}
