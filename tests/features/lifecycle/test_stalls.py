@@ -212,7 +212,7 @@ def test_rare_passes_see_full_zone() -> None:
         web.one_pass()
         after_attempts += [web.stalled] if web.plan.deletes else []
         web.skip(45)
-    assert set(after_attempts) == {"Availability", "Promise"}
+    assert set(after_attempts) == {"NoCapacity", "Promise"}
 
 
 def test_single_passes_try_an_edit() -> None:
