@@ -151,6 +151,7 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
     return (
         not (continues and has_begun),
         state_rank(context, one.member),
+        _awaits_vacancy(context, one),
         not continues,
         is_behind_closed,
         not one.is_imminent,
@@ -162,6 +163,22 @@ def _rank(context: PlanningContext, one: Candidate) -> tuple[int, ...]:
         URGENCY[one.reason],
         one.position,
     )
+
+
+def _awaits_vacancy(context: PlanningContext, candidate: Candidate) -> bool:
+    """Whether a restart or the like gets no additional VM until a vacated place is filled. That may take a replacement."""
+    pool = context.pools[candidate.member.name].name
+    if candidate.action is Action.REPLACE or context.surplus()[pool]:
+        return False
+    return pool in _vacated_pools(context) and needs_substitute(
+        context, candidate.reason, candidate.action
+    )
+
+
+@once_per_context
+def _vacated_pools(context: PlanningContext) -> set[str]:
+    """Return the pools in which an additional VM would stay, in the place of one that was deleted first, whatever its zone."""
+    return {pool for pool, _ in read_vacated(context.observed).had}
 
 
 def _needs_another_successor(context: PlanningContext, member: Member) -> bool:
@@ -218,11 +235,9 @@ def substituted(context: PlanningContext) -> dict[str, Reason]:
     if others:
         leftovers = _leftovers(context, found) & surplus
         room[None] -= sum(max(0, min(count, room[pool])) for pool, count in leftovers.items())
-    # The additional VM of a restart would stay in the place of a VM that was deleted first, whatever its zone.
-    vacated = {pool for pool, _ in read_vacated(context.observed).had}
     for work in others:
         pool = context.pools[work.member.name].name
-        would_stay = pool in vacated and work.record.action is not Action.REPLACE
+        would_stay = pool in _vacated_pools(context) and work.record.action is not Action.REPLACE
         if min(room[pool], room[None]) > 0 and not (would_stay or leaving[pool]):
             found[work.member.name] = work.candidate.reason
             room.subtract((pool, None))

@@ -203,12 +203,18 @@ def _is_in_progress(plan: Plan) -> bool:
     # The next plan continues from what this one records.
     is_recorded = plan.rollout is not None or plan.leaving is not None or _frees_substitute(plan)
     is_unsettled = plan.undecided or plan.unsettled or is_recorded
-    in_flight = any(work.is_in_flight for work in plan.disruptions)
+    in_flight = any(work.is_in_flight or _awaits_backend_pool(work) for work in plan.disruptions)
     # A VM on its way into or out of a warm pool changes the members, too.
     is_warming = plan.creates or set(plan.warming) - {blocked.instance for blocked in plan.blocked}
     waits = (*plan.obstacles, *(work.waits for work in plan.disruptions if work.is_outstanding))
     is_delayed = any(map(_ends_soon, filter(None, waits)))
     return bool(is_moving(plan) or in_flight or is_warming or is_delayed or is_unsettled)
+
+
+def _awaits_backend_pool(work: Disruption) -> bool:
+    """Whether a drain begins as soon as a backend pool can be read. One that has begun counts as in flight meanwhile, too."""
+    is_unread = work.waits is not None and work.waits.reason is Prevented.DRAINING
+    return is_unread and work.is_outstanding and not work.needs_person
 
 
 def _frees_substitute(plan: Plan) -> bool:

@@ -10,7 +10,7 @@ from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
 from controller.core.model.disruptions import Stage
-from controller.core.model.reasons import BEHIND_OTHERS, SELF_ENDING
+from controller.core.model.reasons import BEHIND_OTHERS, SELF_ENDING, Reason
 from controller.core.protection.approvals import needed_approval
 from controller.core.protection.locks import read_only_lock
 from controller.core.protection.requested_removal import requested_removal
@@ -40,11 +40,14 @@ def surplus_is_leaving(
     if not plan.held:
         # The approval would delete nothing, and what keeps a failed creation is reported itself.
         kept -= {blocked.instance for blocked in plan.obstacles}
+    # A failed creation that is tried again leaves no room for a VM of a removed pool.
+    refilled = {step.pool for step in plan.creates if step.reason is Reason.FAILED_CREATE}
     going = {
         vm.name
         for vm in context.by_phase.failed
         if classify(vm.instance, context.now) in {Phase.FAILED_CREATE, Phase.HUNG}
         if vm.name not in kept and context.pools[vm.name].wanted.desired
+        if context.pools[vm.name].name not in refilled
     }
     going |= _entering_quarantine(context, plan)
     if not going:

@@ -506,6 +506,29 @@ def test_removed_pool_behind_an_approved_scale_in() -> None:
     assert stall_before(web, lambda: web.last.converged) == "ApprovalNeeded"
 
 
+def test_retried_creation_hides_no_approval() -> None:
+    """A removed pool stalls its fleet also while the first VM of another pool fails and is created again."""
+    spec = pools(a=2, b=1, c=0)
+    for pool, version in zip(spec["pools"], (OLD, NEW, "3.0.0"), strict=True):
+        pool["template"] = template(version)
+    web = Web(**spec)
+    web.ask(vm(1))
+    web.until(lambda: web.sent("create"))
+    web.scenario(
+        creations=(
+            CreationFault(CreationOutcome.ALLOCATION_FAILED, 1, at=web.region.clock.elapsed),
+        )
+    )
+    spec["pools"][2]["replicas"] = 1
+    web.edit(**spec)
+    web.one_pass()
+    web.skip(3)
+    del spec["pools"][1]
+    web.edit(**spec)
+    web.one_pass()
+    assert (len(web.plan.creates), web.stalled) == (1, "ApprovalNeeded")
+
+
 def test_rollout_awaits_repair_of_young_vm() -> None:
     """A rollout is not stuck at a new VM whose failure an outage excuses, if repair replaces it when it is an hour old."""
     repair = {"graceMinutes": 1, "actions": ["Restart", "Replace"]}

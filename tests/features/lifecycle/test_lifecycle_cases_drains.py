@@ -541,6 +541,15 @@ def _run_with_unreadable_pool(web: RunningFleet) -> None:
         web.one_pass()
 
 
+def test_unread_pool_is_no_wait_for_the_quorum() -> None:
+    """A scale-in of two voters is not stalled for their turns while the first drain waits for a backend pool."""
+    web = RunningFleet(replicas=7, quorum={}, drain={"timeoutMinutes": 1})
+    web.edit(replicas=5)
+    _run_with_unreadable_pool(web)
+    assert (web.waits, web.stalled) == ({"Draining", "Quorum"}, None)
+    web.converge()
+
+
 def test_removed_pool_awaits_its_balancer() -> None:
     """A VM of a removed pool is not deleted without its drain while the backend pool cannot be read."""
     web = _with_removed_pool()

@@ -23,7 +23,7 @@ from providers.simulated.world.scenario import (
     HealthFault,
     TemplateOutcome,
 )
-from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, template, vm
 from tests.harness.scaling_fleet import ScalingFleet
 from tests.harness.tangled_fleet import set_health
 
@@ -113,6 +113,29 @@ def test_additional_vm_fills_no_vacated_place() -> None:
     web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [vm(2)]}])
     web.converge(180)
     assert web.zones == EVEN
+
+
+def test_restart_yields_to_a_vacated_place() -> None:
+    """A silent VM whose restart gets no additional VM leaves its turn to the replacement of the silent successor in a vacated place."""
+    unbalanced = {"network": template()["network"] | {"loadBalancerBackendPools": []}}
+    web = Web(
+        replicas=6, template=template(**unbalanced), update=quick(maxUnavailable=1, maxSurge=0)
+    )
+    web.missing = 3
+    web.edit(template=template(NEW, **unbalanced))
+    web.until(lambda: web.sent("create"))
+    web.command("pause")
+    successor, restarted = max(web.vms), min(web.vms)
+    web.skip(3)
+    for name in (successor, restarted):
+        set_health(web, name, Health.UNKNOWN)
+    web.edit(update=quick(maxUnavailable=0, maxSurge=1))
+    web.edit(operations=[{"id": "kernel", "do": "Restart", "members": [restarted]}])
+    web.run(3)
+    assert (tags.VACATED in web.tags, list(web.disruption_records)) == (True, [restarted])
+    web.command("undo")
+    web.command("resume")
+    web.until(lambda: successor not in web.vms, 60)
 
 
 def test_place_is_vacant_until_successor_works() -> None:
