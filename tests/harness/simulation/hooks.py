@@ -36,6 +36,7 @@ class SimulatedHooks:
         self._kind = world.options.hooks
         self._first_calls: dict[str, float] = {}
         self._closed: dict[str, float] = {}
+        self._called: dict[str, float] = {}
         self._not_reopened: set[str] = set()
         self._broken_before: set[str] = set()
         self._unhealthy_before: set[str] = set()
@@ -55,7 +56,7 @@ class SimulatedHooks:
         return self.hides_recovery(name) and name in self._unhealthy_before
 
     def has_left_closed(self, name: str) -> bool:
-        """Whether a VM still fails its probe by a hook that was done, because ``Cancel`` has failed."""
+        """Whether a VM still fails its probe by a hook whose drain had ended before its restart, because ``Cancel`` has failed."""
         return self._world.options.hooks_fail_probe and name in self._not_reopened
 
     def as_shown(self, seen: ScaleSetSnapshot) -> ScaleSetSnapshot:
@@ -74,6 +75,7 @@ class SimulatedHooks:
         """Undo what hooks have done to the VM of this name."""
         self.drained.pop(name, None)
         self._closed.pop(name, None)
+        self._called.pop(name, None)
         self._not_reopened.discard(name)
         self._broken_before.discard(name)
         self._unhealthy_before.discard(name)
@@ -93,13 +95,16 @@ class SimulatedHooks:
 
     def _drain(self, name: str, result: HookResult) -> None:
         self.drained.setdefault(name, {})[PROCESS.get()] = result is HookResult.DONE
+        self._called.setdefault(name, self._world.now)
         if result is HookResult.DONE:
             self._closed.setdefault(name, self._world.now)
 
-    def _cancel(self, name: str, result: HookResult, operated_at: float) -> None:
+    def _cancel(self, fleet: Fleet, name: str, result: HookResult, operated_at: float) -> None:
+        # With ``onFailure: Continue``, the timeout ends a drain too. I30 has checked that at the restart.
+        ends = self._called if fleet.drain and not fleet.drain.waits else self._closed
         if result is HookResult.DONE:
             self.forget(name)
-        elif result is HookResult.FAILED and operated_at >= self._closed.get(name, inf):
+        elif result is HookResult.FAILED and operated_at >= ends.get(name, inf):
             self._not_reopened.add(name)
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:
@@ -125,7 +130,7 @@ class SimulatedHooks:
             self._drain(call.member, result)
         elif call.phase is HookPhase.CANCEL:
             self._cancel(
-                call.member, result, vm.operations[-1].at if vm and vm.operations else -inf
+                fleet, call.member, result, vm.operations[-1].at if vm and vm.operations else -inf
             )
         elif call.phase is HookPhase.GONE and result is HookResult.DONE:
             self.cleaned_up.add(call.member)

@@ -644,12 +644,16 @@ def _awaits_load(report: PassReport) -> bool:
 def _tries_to_create(plan: Plan) -> bool:
     """The next attempt may need the slot or the quota of the failed creation, so deleting that is a part of it.
 
-    So is the wait before that deletion, until no earlier request for the VM can arrive.
+    So is the wait before that deletion, until no earlier request for the VM can arrive, and the pass that marks a VM for its successor.
     """
     makes_room = any(step.reason is Reason.FAILED_CREATE for step in plan.deletes)
     delayed = {one.instance for one in plan.blocked if one.reason is Prevented.OPEN_SERIAL}
     makes_room |= plan.overshoot_frozen and not delayed.isdisjoint(plan.undeleted_failures)
-    return bool(plan.creates or plan.creating or makes_room)
+    marks = plan.leaving is not None and any(
+        work.stage is Stage.MARKED and work.action is Action.REPLACE and not work.waits
+        for work in plan.disruptions
+    )
+    return bool(plan.creates or plan.creating or makes_room or marks)
 
 
 def _has_failed_read(report: PassReport) -> bool:
