@@ -329,8 +329,14 @@ def _stored_progress(context: PlanningContext, pools: Sequence[Pool]) -> Iterato
     stored, image = read_progress(context.observed), image_history.image_id(pools[0].template)
     known = (*map(versions.version_of, pools), *context.observed.versions)
     for progress in filter(None, (stored.get(key_of_pool(pool.name)) for pool in pools)):
-        before = versions.find_version(known, progress.target)
-        if before and image_history.image_id(before.template) == image:
+        if before := versions.find_version(known, progress.target):
+            is_same = image_history.image_id(before.template) == image
+        else:
+            # Without the earlier template, only the recorded versions tell its image.
+            is_same = any(
+                entry.version == progress.image for entry in members.history(context, pools[0])
+            )
+        if is_same:
             yield progress
 
 

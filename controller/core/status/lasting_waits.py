@@ -50,6 +50,11 @@ _FOR_FLEETS = frozenset({Prevented.WAVE, Prevented.FLEETS_ROLLING})
 _POSTPONED = frozenset({Prevented.SUSPENDED, Prevented.TEMPLATE_UNKNOWN})
 _WITHIN_FLEET = OUTAGES | _FOR_PROMISES | _FOR_VMS | _FOR_WORK
 """Waits that only a change of the fleet itself can end."""
+_REASONS_OF_FAILURES = {
+    AllocationFailure.QUOTA: Prevented.QUOTA,
+    AllocationFailure.OTHER: Prevented.AVAILABILITY,
+}
+"""Why work waits if a creation has failed for another cause than capacity."""
 
 
 def goes_on(plan: Plan, now: datetime) -> bool:
@@ -123,6 +128,7 @@ def find_lasting_wait(context: PlanningContext, plan: Plan) -> Blocked | None:
             return None
         return context.memory.lasting_wait or _with_cause(context, plan, waits, missing)
     has_end = plan.awaits_start or any(end > context.now for end in _ends(context, plan, missing))
+    has_end = has_end or any(map(_awaits_backend_pool, plan.disruptions))
     # If all VMs serve, what the floor lacks is a substitute, and the busy VM may have the surge.
     # But the end of a job does not help a substitute that Azure refuses.
     is_refused = any(blocked.reason in REFUSED for blocked in plan.obstacles)
@@ -203,7 +209,7 @@ def _is_in_progress(plan: Plan) -> bool:
     # The next plan continues from what this one records.
     is_recorded = plan.rollout is not None or plan.leaving is not None or _frees_substitute(plan)
     is_unsettled = plan.undecided or plan.unsettled or is_recorded
-    in_flight = any(work.is_in_flight or _awaits_backend_pool(work) for work in plan.disruptions)
+    in_flight = any(work.is_in_flight for work in plan.disruptions)
     # A VM on its way into or out of a warm pool changes the members, too.
     is_warming = plan.creates or set(plan.warming) - {blocked.instance for blocked in plan.blocked}
     waits = (*plan.obstacles, *(work.waits for work in plan.disruptions if work.is_outstanding))
@@ -212,7 +218,7 @@ def _is_in_progress(plan: Plan) -> bool:
 
 
 def _awaits_backend_pool(work: Disruption) -> bool:
-    """Whether a drain begins as soon as a backend pool can be read. One that has begun counts as in flight meanwhile, too."""
+    """Whether a drain begins as soon as a backend pool can be read. ``failing_requests`` finds a read that keeps failing."""
     is_unread = work.waits is not None and work.waits.reason is Prevented.DRAINING
     return is_unread and work.is_outstanding and not work.needs_person
 
@@ -300,8 +306,8 @@ def _earlier_refusal(context: PlanningContext, plan: Plan) -> Blocked | None:
 
 
 def _refused(words: str, code: str) -> Blocked:
-    is_for_quota = allocation_failure(code) is AllocationFailure.QUOTA
-    return Blocked(Prevented.QUOTA if is_for_quota else Prevented.NO_CAPACITY, f"{words}: {code}")
+    reason = _REASONS_OF_FAILURES.get(allocation_failure(code), Prevented.NO_CAPACITY)
+    return Blocked(reason, f"{words}: {code}")
 
 
 def _precedes_edit(context: PlanningContext, failed: Member) -> bool:

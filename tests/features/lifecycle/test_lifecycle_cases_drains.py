@@ -550,6 +550,16 @@ def test_unread_pool_is_no_wait_for_the_quorum() -> None:
     web.converge()
 
 
+def test_unread_pool_hides_no_lock() -> None:
+    """Locks that hold up the scale-in of one pool stall the fleet also while that of another waits for a backend pool."""
+    web = RunningFleet(**pools(a=4, b=3), drain={"timeoutMinutes": 1})
+    for name in (name for name, found in web.vms.items() if found.tags[tags.POOL] == "b"):
+        web.lock(name)
+    web.edit(**pools(a=3, b=2))
+    _run_with_unreadable_pool(web)
+    assert web.stalled == "Locked"
+
+
 def test_removed_pool_awaits_its_balancer() -> None:
     """A VM of a removed pool is not deleted without its drain while the backend pool cannot be read."""
     web = _with_removed_pool()

@@ -185,6 +185,16 @@ def test_wait_for_a_successor_without_capacity() -> None:
     assert set(web.stalls_of_single_passes(12)) == {"NoCapacity"}
 
 
+def test_hung_successor_is_no_lack_of_capacity() -> None:
+    """Single passes do not blame capacity for successors whose creation hangs."""
+    web = RunningFleet()
+    hangs = CreationFault(CreationOutcome.STUCK, 1000, at=web.region.clock.elapsed)
+    web.scenario(creations=(hangs,))
+    web.ask(vm(1))
+    reasons = web.stalls_of_single_passes(20)
+    assert (any(reasons), "NoCapacity" in reasons) == (True, False)
+
+
 @pytest.mark.parametrize("zones", [["1"], ["1", "2", "3"]])
 def test_attempts_do_not_end_a_stall(zones: list[str]) -> None:
     """A rollout without capacity stays stalled through each further attempt, and no longer once a new VM runs."""

@@ -415,14 +415,17 @@ def test_edit_during_an_undo() -> None:
     assert web.images == {first: 2}
 
 
-@pytest.mark.parametrize("event", ["edit", "version"])
+@pytest.mark.parametrize("event", ["edit", "edit and lost store", "version"])
 def test_undo_that_no_pass_has_seen(event: str) -> None:
     """An undone version leaves the fleet for good, also if an edit or a later version that is skipped comes before the next pass."""
     web, first = _web(minAgeDays=0)
     web.region.publish_image(V1)
     web.until(lambda: web.images == {V1: 2} and web.last.converged)
     web.command("undo")
-    if event == "edit":
+    if "lost store" in event:
+        web.services = replace(web.services, templates=MemoryTemplateStore())
+        web.new_process()
+    if "edit" in event:
         web.edit(template=template("latest", userData={"inline": "second"}))
     else:
         web.region.publish_image(V2)

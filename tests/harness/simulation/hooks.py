@@ -100,11 +100,13 @@ class SimulatedHooks:
             self._closed.setdefault(name, self._world.now)
 
     def _cancel(self, fleet: Fleet, name: str, result: HookResult, operated_at: float) -> None:
-        # With ``onFailure: Continue``, the timeout ends a drain too. I30 has checked that at the restart.
-        ends = self._called if fleet.drain and not fleet.drain.waits else self._closed
+        ended_at = self._closed.get(name, inf)
+        if fleet.drain and not fleet.drain.waits:
+            # With ``onFailure: Continue``, the timeout ends a drain too.
+            ended_at = min(ended_at, self._called.get(name, inf) + 60 * fleet.drain.timeout_minutes)
         if result is HookResult.DONE:
             self.forget(name)
-        elif result is HookResult.FAILED and operated_at >= ends.get(name, inf):
+        elif result is HookResult.FAILED and operated_at >= ended_at:
             self._not_reopened.add(name)
 
     def _result(self, fleet: Fleet, call: HookCall) -> HookResult:

@@ -63,6 +63,7 @@ _OFF = frozenset({Phase.STOPPED, Phase.DEALLOCATED})
 _REBALANCING = frozenset({Reason.MISPLACED, Reason.SPOT_RETURN})
 _PACING = frozenset({Prevented.PER_HOUR, Prevented.COOLDOWN})
 _WITHOUT_PLACE = frozenset({Prevented.PROMISE, Prevented.SPREAD, Prevented.PROBING})
+_OF_REFUSALS = frozenset({"NoCapacity", "Quota", "FailedCreate"})
 _NEVER_CHANGED = frozenset({"Outdated", "CannotBeChanged"})
 """Reasons of ``Ready`` for VMs that differ from a spec which does not ask for their replacement."""
 
@@ -619,6 +620,8 @@ def claims_stall(report: PassReport, *, follows_load: bool) -> bool:
     """Whether a report says that the fleet is stalled, and not just until what has failed is tried again."""
     stalled, memory = condition(report, "Stalled"), report.memory
     is_trying = memory.half_open and report.plan and _tries_to_create(report.plan)
+    if memory.half_open and report.plan and stalled.reason in _OF_REFUSALS:
+        is_trying = is_trying or _marks_for_successor(report.plan)
     # Nothing tells a fleet that Azure has room again. It tries when it has forgotten the refusal.
     lacks_place = memory.half_open and stalled.reason in _WITHOUT_PLACE
     has_failed = memory.unavailable or is_trying or lacks_place or memory.failed_requests
@@ -644,16 +647,20 @@ def _awaits_load(report: PassReport) -> bool:
 def _tries_to_create(plan: Plan) -> bool:
     """The next attempt may need the slot or the quota of the failed creation, so deleting that is a part of it.
 
-    So is the wait before that deletion, until no earlier request for the VM can arrive, and the pass that marks a VM for its successor.
+    So is the wait before that deletion, until no earlier request for the VM can arrive.
     """
     makes_room = any(step.reason is Reason.FAILED_CREATE for step in plan.deletes)
     delayed = {one.instance for one in plan.blocked if one.reason is Prevented.OPEN_SERIAL}
     makes_room |= plan.overshoot_frozen and not delayed.isdisjoint(plan.undeleted_failures)
-    marks = plan.leaving is not None and any(
-        work.stage is Stage.MARKED and work.action is Action.REPLACE and not work.waits
-        for work in plan.disruptions
+    return bool(plan.creates or plan.creating or makes_room)
+
+
+def _marks_for_successor(plan: Plan) -> bool:
+    """The attempt at a successor begins one pass earlier, with the mark of its VM."""
+    marked = (work for work in plan.disruptions if work.stage is Stage.MARKED)
+    return plan.leaving is not None and any(
+        work.action is Action.REPLACE and not (work.waits or work.successor) for work in marked
     )
-    return bool(plan.creates or plan.creating or makes_room or marks)
 
 
 def _has_failed_read(report: PassReport) -> bool:
