@@ -541,7 +541,7 @@ def _run_with_unreadable_pool(web: RunningFleet) -> None:
         web.one_pass()
 
 
-def test_unread_pool_is_no_wait_for_the_quorum() -> None:
+def test_unread_pool_blames_no_quorum() -> None:
     """A scale-in of two voters is not stalled for their turns while the first drain waits for a backend pool."""
     web = RunningFleet(replicas=7, quorum={}, drain={"timeoutMinutes": 1})
     web.edit(replicas=5)
