@@ -533,7 +533,8 @@ def _awaited(
         if member.name not in successors or successors[member.name] in placed_again
         if is_bound(context, member, replacing[member.name])
     ]
-    origins = _count(context, waiting) + _vacancies(context)
+    vacant = _open_vacancies(context)
+    origins = _count(context, waiting) + vacant
     if not origins:
         return None
     # A VM whose successor is placed again counts in its own place, and that successor nowhere.
@@ -549,7 +550,14 @@ def _awaited(
         if context.health[member.name] is Answer.YES
         if context.health[successor.name] is not Answer.YES
     ]
-    return Awaited(_promises(context), counts, origins, _vacancies(context), unproven)
+    return Awaited(_promises(context), counts, origins, vacant, unproven)
+
+
+def _open_vacancies(context: PlanningContext) -> Counts:
+    """Count the vacancies that tie a successor to their domain. While that gets no new VM, it would have no place at all."""
+    avoided = _avoided_domains(context)
+    places = _vacancies(context).elements()
+    return Counter((pool, domain) for pool, domain in places if domain not in avoided.get(pool, ()))
 
 
 @once_per_context

@@ -478,6 +478,18 @@ def test_unhealthy_zone_causes_no_rollback(spec: Any) -> None:
     assert set(web.images) == {NEW}
 
 
+def test_vacated_place_yields_to_second_try() -> None:
+    """If a zone fails after a VM there was deleted first, its successor is tried in another zone."""
+    web = Web(replicas=6, update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 2
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    (deletion,) = web.sent("delete")
+    web.region.make_unhealthy(zone=deletion.zone)
+    web.run(40)
+    assert [request.zone == deletion.zone for request in web.sent("create")[:2]] == [True, False]
+
+
 def test_bad_template_fails_its_second_try() -> None:
     """The second try is made in another zone, and its failure counts."""
     web = Web(update=quick())
