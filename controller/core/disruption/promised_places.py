@@ -554,8 +554,14 @@ def _awaited(
 
 
 def _open_vacancies(context: PlanningContext) -> Counts:
-    """Count the vacancies that tie a successor to their domain. While that gets no new VM, it would have no place at all."""
-    avoided = _avoided_domains(context)
+    """Count the vacancies that tie a successor to their domain. One yields only if a template has yet to work somewhere else."""
+    avoided = {
+        pool.name: _avoided_domains(context)[pool.name]
+        for pool, progress in advance.running(context)
+        if not any(
+            members.is_healthy(context, vm) for vm in members.updated(context, pool, progress)
+        )
+    }
     places = _vacancies(context).elements()
     return Counter((pool, domain) for pool, domain in places if domain not in avoided.get(pool, ()))
 

@@ -333,9 +333,12 @@ def _stored_progress(context: PlanningContext, pools: Sequence[Pool]) -> Iterato
             is_same = image_history.image_id(before.template) == image
         else:
             # Without the earlier template, only the recorded versions tell its image.
-            is_same = any(
-                entry.version == progress.image for entry in members.history(context, pools[0])
+            recorded = image_history.parse_history(
+                tag_values.read(context.observed, IMAGES), context.now
             )
+            is_same = {entry.image for entry in recorded if entry.version == progress.image} == {
+                image
+            }
         if is_same:
             yield progress
 

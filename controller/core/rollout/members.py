@@ -174,7 +174,7 @@ def _has_other_image(
     if _has_superseded_image(context, progress, member):
         return _has_missed_rollout(context, pool, progress, member)
     is_abandoned = _has_abandoned_image(context, progress, member)
-    return is_abandoned and image_history.has_failed(history(context, pool), version)
+    return is_abandoned and image_history.has_failed(_history(context, pool), version)
 
 
 def _is_from_after_rollout(
@@ -183,7 +183,7 @@ def _is_from_after_rollout(
     """Whether a VM is newer than a finished rollout. Then the new version has been deleted, and no successor would get it."""
     if progress.state is not State.DONE:
         return False
-    proven = image_history.proven_at(history(context, pool), progress.image)
+    proven = image_history.proven_at(_history(context, pool), progress.image)
     return proven is not None and not _predates(member, proven)
 
 
@@ -191,7 +191,7 @@ def _has_missed_rollout(
     context: PlanningContext, pool: Pool, progress: Progress, member: Member
 ) -> bool:
     """Whether a VM with a superseded version existed when the last proven one was rolled out."""
-    entries = history(context, pool)
+    entries = _history(context, pool)
     # A version that is not on record is from before the fleet followed its image.
     was_followed = any(entry.version == member.instance.image_version for entry in entries)
     # The proven version may be one of another image, or have been deleted before the VM was created.
@@ -199,10 +199,9 @@ def _has_missed_rollout(
     return was_followed and proven is not None and _predates(member, proven)
 
 
-def history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
-    """Return the recorded versions of the image of a pool."""
-    stored = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
-    return image_history.of_image(stored, image_history.image_id(pool.template))
+def _history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
+    history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    return image_history.of_image(history, image_history.image_id(pool.template))
 
 
 def _predates(member: Member, moment: datetime) -> bool:

@@ -490,6 +490,17 @@ def test_vacated_place_yields_to_second_try() -> None:
     assert [request.zone == deletion.zone for request in web.sent("create")[:2]] == [True, False]
 
 
+def test_proven_template_keeps_a_vacated_place() -> None:
+    """Once new VMs serve, a successor waits for its zone through an outage, so that the spare zone holds afterwards."""
+    web = Web(replicas=4, spare="Zone", update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 2
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("delete")) == 5)
+    web.region.make_unhealthy(zone=web.sent("delete")[-1].zone, seconds=3000)
+    web.converge(300)
+    assert web.zones == EVEN
+
+
 def test_bad_template_fails_its_second_try() -> None:
     """The second try is made in another zone, and its failure counts."""
     web = Web(update=quick())

@@ -435,7 +435,8 @@ def test_undo_that_no_pass_has_seen(event: str) -> None:
     assert (web.images, web.last.converged) == ({first: 2}, True)
 
 
-def test_undo_spares_another_image() -> None:
+@pytest.mark.parametrize("loses_store", [False, True])
+def test_undo_spares_another_image(*, loses_store: bool) -> None:
     """If a pool changes its image after an undo, the version of the same name of that image still reaches other pools."""
     spec, other = pools("latest", a=1, b=1), template("latest")
     other["image"]["sku"] = "minimal"
@@ -446,6 +447,9 @@ def test_undo_spares_another_image() -> None:
     web.run(20)
     web.command("undo", "a")
     web.run(15)
+    if loses_store:
+        web.services = replace(web.services, templates=MemoryTemplateStore())
+        web.new_process()
     spec["pools"][0]["template"] = other
     web.edit(**spec)
     web.run(15)
