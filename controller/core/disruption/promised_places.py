@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import Decisions, PlanningContext
     from controller.core.gate.promises import Counts
     from controller.core.model.observed import Member
+    from controller.core.rollout.progress import Progress
     from controller.spec.values import Pool
 
 _VOLUNTARY = frozenset(
@@ -554,13 +555,14 @@ def _awaited(
 
 
 def _open_vacancies(context: PlanningContext) -> Counts:
-    """Count the vacancies that tie a successor to their domain. One yields only if a template has yet to work somewhere else."""
+    """Count the vacancies whose successors must return to their domain.
+
+    One need not if its domain is avoided for the second try of a template that has not worked yet: it would have no place at all.
+    """
     avoided = {
         pool.name: _avoided_domains(context)[pool.name]
         for pool, progress in advance.running(context)
-        if not any(
-            members.is_healthy(context, vm) for vm in members.updated(context, pool, progress)
-        )
+        if not _template_works(context, pool, progress)
     }
     places = _vacancies(context).elements()
     return Counter((pool, domain) for pool, domain in places if domain not in avoided.get(pool, ()))
@@ -572,14 +574,19 @@ def _avoided_domains(context: PlanningContext) -> Mapping[str, frozenset[str]]:
     found: dict[str, frozenset[str]] = {}
     for pool, progress in advance.running(context):
         doubtful = _tried_elsewhere(context).get(pool.name, frozenset())
-        new = members.updated(context, pool, progress) if doubtful else ()
-        if any(members.is_healthy(context, member) for member in new):
-            # The template works. Only the successor of a VM that has just failed goes elsewhere.
+        if doubtful and _template_works(context, pool, progress):
+            # Only the successor of a VM that has just failed goes elsewhere.
+            new = members.updated(context, pool, progress)
             due = failures.failing(context, pool, progress)
             failed = (vm for vm in new if vm.name in due and due[vm.name] <= context.now)
             doubtful = doubtful.intersection(context.domains(failed))
         found[pool.name] = doubtful
     return found
+
+
+def _template_works(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether a VM is healthy with the template that a pool rolls out."""
+    return any(members.is_healthy(context, vm) for vm in members.updated(context, pool, progress))
 
 
 @once_per_context

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.lifecycle.drift import shows_image
 from controller.core.model import tag_values
-from controller.core.model.tags import IMAGES, created_from
+from controller.core.model.tags import created_from
 from controller.core.rollout import edits, failures, image_history, members, versions, wave_turn
 from controller.core.rollout.image_history import Entry, Result, order
 from controller.core.rollout.progress import (
@@ -85,7 +85,7 @@ def _newest(context: PlanningContext, pool: Pool) -> str:
 def _entries(context: PlanningContext, pool: Pool) -> list[Entry]:
     """Return the recorded versions of the image of a pool, with the newest one if it is seen for the first time."""
     image, newest = image_history.image_id(pool.template), _newest(context, pool)
-    stored = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    stored = image_history.read_history(context)
     found, published = image_history.of_image(stored, image), _published(context, pool)
     if published is not None:
         found = [one for one in found if one.result is not Result.SEEN or one.version in published]
@@ -333,12 +333,9 @@ def _stored_progress(context: PlanningContext, pools: Sequence[Pool]) -> Iterato
             is_same = image_history.image_id(before.template) == image
         else:
             # Without the earlier template, only the recorded versions tell its image.
-            recorded = image_history.parse_history(
-                tag_values.read(context.observed, IMAGES), context.now
-            )
-            is_same = {entry.image for entry in recorded if entry.version == progress.image} == {
-                image
-            }
+            recorded = image_history.read_history(context)
+            images = {entry.image for entry in recorded if entry.version == progress.image}
+            is_same = images == {image}
         if is_same:
             yield progress
 

@@ -12,6 +12,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
+from controller.core.model.tags import IMAGES
 from controller.core.rollout import versions
 from controller.core.rollout.progress import IMAGE_VERSION
 
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+    from controller.core.context.planning_context import PlanningContext
     from controller.spec.values import Template
 
 _ENTRY = re.compile(rf"([0-9a-f]{{4}}):({IMAGE_VERSION})([@+!])({tag_values.TIME})")
@@ -70,6 +72,11 @@ def parse_history(value: str, now: datetime) -> list[Entry]:
         for one in map(_ENTRY.fullmatch, value.split())
         if one
     ]
+
+
+def read_history(context: PlanningContext) -> list[Entry]:
+    """Return the entries that the scale set has, for all images."""
+    return parse_history(tag_values.read(context.observed, IMAGES), context.now)
 
 
 def format_history(entries: Iterable[Entry]) -> str:

@@ -6,10 +6,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
-from controller.core.model import tag_values
 from controller.core.model.availability import Answer
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import IMAGES, created_from
+from controller.core.model.tags import created_from
 from controller.core.rollout import adopted, image_history, versions
 from controller.core.rollout.progress import State
 from controller.spec.values import Direction
@@ -200,7 +199,7 @@ def _has_missed_rollout(
 
 
 def _history(context: PlanningContext, pool: Pool) -> list[image_history.Entry]:
-    history = image_history.parse_history(tag_values.read(context.observed, IMAGES), context.now)
+    history = image_history.read_history(context)
     return image_history.of_image(history, image_history.image_id(pool.template))
 
 

@@ -54,7 +54,7 @@ _REASONS_OF_FAILURES = {
     AllocationFailure.QUOTA: Prevented.QUOTA,
     AllocationFailure.OTHER: Prevented.AVAILABILITY,
 }
-"""Why work waits if a creation has failed for another cause than capacity."""
+"""The reason of a wait, by the error of a creation. The other errors say that capacity is lacking."""
 
 
 def goes_on(plan: Plan, now: datetime) -> bool:
