@@ -111,8 +111,9 @@ class ManyFleets:
         seen = asyncio.run(run_pass(fleet, self.provider, clock, dry_run=True, services=services))
         context = observe_context(fleet, seen.observed, seen.memory, clock.now)
         assert not control.refusal(context, control.Command(command))
-        value = control.after_command(context, control.Command(command))
-        new = tag_values.with_value(seen.observed.scale_set.tags, tags.ROLLOUT, value)
+        new = seen.observed.scale_set.tags
+        for tag, value in control.tags_after_command(context, control.Command(command)).items():
+            new = tag_values.with_value(new, tag, value)
         if command == control.Command.PROMOTE and control.waits_for_others(context):
             new = {**new, tags.WAVE: promoted(context, advance(context))}
         self.write_tags(name, new)

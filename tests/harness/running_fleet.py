@@ -235,8 +235,8 @@ class RunningFleet:
         seen, command = self.preview(), control.Command(name)
         context = observe_context(self.fleet, seen.observed, seen.memory, self.region.clock.now)
         assert not control.refusal(context, command, pool)
-        value = control.after_command(context, command, pool)
-        self.write_tags(tag_values.with_value(self.tags, tags.ROLLOUT, value))
+        for tag, value in control.tags_after_command(context, command, pool).items():
+            self.write_tags(tag_values.with_value(self.tags, tag, value))
 
     def write_tags(self, new: Mapping[str, str]) -> None:
         """Replace all tags of the scale set."""

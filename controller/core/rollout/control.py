@@ -6,8 +6,17 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from controller.core.model.tags import IMAGES, ROLLOUT
 from controller.core.protection import adopted_commands
-from controller.core.rollout import advance, edits, failures, former_pools, steps, wave_turn
+from controller.core.rollout import (
+    advance,
+    edits,
+    failures,
+    followed_images,
+    former_pools,
+    steps,
+    wave_turn,
+)
 from controller.core.rollout.progress import Pause, Progress, State, key_of_pool, read_progress
 from controller.core.rollout.wave_turn import is_waiting
 
@@ -28,18 +37,37 @@ class Command(StrEnum):
     PROMOTE = "promote"
 
 
+def tags_after_command(
+    context: PlanningContext, command: Command, pool_name: str | None = None
+) -> dict[str, str]:
+    """Return the tags that a command writes, with their values."""
+    found = {ROLLOUT: after_command(context, command, pool_name)}
+    if command is Command.UNDO and context.fleet.update.image:
+        # An edit or a later version can end the rollback before a pass has recorded the undone version.
+        found[IMAGES] = followed_images.new_tag_value(
+            context, _progress_after(context, command, pool_name)
+        )
+    return found
+
+
 def after_command(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:
     """Return the value of ``evenkeel-rollout`` after a command for one pool, or for all to which it applies."""
-    progress, chosen = advance.advance(context), pools_for(context, command, pool_name)
-    entries = [
-        _after(context, pool, progress[pool.name], command)
-        if pool.name in chosen
-        else progress[pool.name]
-        for pool in context.fleet.pools
-    ]
+    entries = list(_progress_after(context, command, pool_name).values())
     if command in {Command.PAUSE, Command.RESUME}:
         entries += (_with_pause(former, command) for former in _former_entries(context, pool_name))
     return advance.tag_value(context, entries)
+
+
+def _progress_after(
+    context: PlanningContext, command: Command, pool_name: str | None
+) -> dict[str, Progress]:
+    progress, chosen = advance.advance(context), pools_for(context, command, pool_name)
+    return {
+        pool.name: _after(context, pool, progress[pool.name], command)
+        if pool.name in chosen
+        else progress[pool.name]
+        for pool in context.fleet.pools
+    }
 
 
 def _former_entries(context: PlanningContext, pool_name: str | None) -> list[Progress]:

@@ -16,7 +16,6 @@ from controller.core.rollout.progress import (
     IMAGE_VERSION,
     Progress,
     State,
-    key_of_pool,
     read_progress,
 )
 
@@ -304,8 +303,7 @@ def _with_results(
     context: PlanningContext, pools: Sequence[Pool], progress: Mapping[str, Progress]
 ) -> list[Entry]:
     image, own = image_history.image_id(pools[0].template), [progress[pool.name] for pool in pools]
-    ended = (*_stored_progress(context, pools), *own)
-    results = {one.image: Result.FAILED for one in ended if one.is_followed and one.has_failed}
+    results = {one.image: Result.FAILED for one in own if one.is_followed and one.has_failed}
     is_settled = all(_is_settled(context, pool, progress[pool.name]) for pool in pools)
     reached = (_reached(context, pool, progress[pool.name]) for pool in pools)
     lowest = min(filter(None, reached), key=order, default="")
@@ -322,22 +320,6 @@ def _with_results(
         if one.result is not Result.SEEN or order(one.version) > passed
     )
     return image_history.of_image(kept, image)
-
-
-def _stored_progress(context: PlanningContext, pools: Sequence[Pool]) -> Iterator[Progress]:
-    """Yield what pools had before this plan, with the same image. An edit or a later version can end an undo that no pass has seen."""
-    stored, image = read_progress(context.observed), image_history.image_id(pools[0].template)
-    known = (*map(versions.version_of, pools), *context.observed.versions)
-    for progress in filter(None, (stored.get(key_of_pool(pool.name)) for pool in pools)):
-        if before := versions.find_version(known, progress.target):
-            is_same = image_history.image_id(before.template) == image
-        else:
-            # Without the earlier template, only the recorded versions tell its image.
-            recorded = image_history.read_history(context)
-            images = {entry.image for entry in recorded if entry.version == progress.image}
-            is_same = images == {image}
-        if is_same:
-            yield progress
 
 
 def _reached(context: PlanningContext, pool: Pool, progress: Progress) -> str:

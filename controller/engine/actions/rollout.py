@@ -98,14 +98,14 @@ def _basis(context: PlanningContext, action: Command, pool: str | None) -> tuple
 
 
 def _new_values(context: PlanningContext, action: Command, pool: str | None) -> dict[str, str]:
-    found = {ROLLOUT: _new_value(context, action, pool)}
+    found = _checked_values(context, action, pool)
     if action is Command.PROMOTE and control.waits_for_others(context):
         found[WAVE] = promoted(context, advance.advance(context))
     return found
 
 
-def _new_value(context: PlanningContext, action: Command, pool: str | None) -> str:
-    """Return the value of ``evenkeel-rollout`` after a command. Raises ``ActionError`` if it is not possible."""
+def _checked_values(context: PlanningContext, action: Command, pool: str | None) -> dict[str, str]:
+    """Return the tags of the rollouts after a command. Raises ``ActionError`` if it is not possible."""
     title = context.fleet.title
     if context.fleet.absent:
         raise ActionError(f"fleet {title} has no rollouts, because its spec has state: Absent")
@@ -114,9 +114,10 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
         if action is not Command.PAUSE or pool:
             raise error
         stored = read_progress(context.observed).values()
-        return format_progress(
+        paused = (
             replace(one, pause=one.pause or Pause.ASKED, serving_since=None) for one in stored
         )
+        return {ROLLOUT: format_progress(paused)}
     if context.observed.versions_error and action in {Command.UNDO, Command.RESTART}:
         raise ActionError(
             f"the earlier templates of {title} cannot be read: {context.observed.versions_error}"
@@ -134,7 +135,7 @@ def _new_value(context: PlanningContext, action: Command, pool: str | None) -> s
                 f"rollout restart {title} is not possible: it replaces VMs, and update.replace is Never",
                 hint="remove update.replace from the spec, or name the VMs in the command `replace`",
             )
-    return control.after_command(context, action, pool)
+    return control.tags_after_command(context, action, pool)
 
 
 def _other_template(context: PlanningContext) -> ActionError | None:

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.acceptance.selector import parse_selector
+from controller.core.model import tags
 from controller.core.model.waves import Policy, Wave
+from controller.core.plan import observe_context
+from controller.engine.actions import rollout
+from controller.engine.actions.changes import Situation
+from controller.engine.actions.requests import ActionRequest, Person
+from controller.engine.actions.table import ActionName
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.spec.values import Action
 from providers.base import PowerOperation
@@ -415,7 +421,7 @@ def test_edit_during_an_undo() -> None:
     assert web.images == {first: 2}
 
 
-@pytest.mark.parametrize("event", ["edit", "edit and lost store", "version"])
+@pytest.mark.parametrize("event", ["edit", "edit and lost store", "edit and pause", "version"])
 def test_undo_that_no_pass_has_seen(event: str) -> None:
     """An undone version leaves the fleet for good, also if an edit or a later version that is skipped comes before the next pass."""
     web, first = _web(minAgeDays=0)
@@ -431,6 +437,9 @@ def test_undo_that_no_pass_has_seen(event: str) -> None:
         web.region.publish_image(V2)
         web.one_pass()
         web.edit(update=_following(minAgeDays=0, skip=[V2]))
+    if "pause" in event:
+        web.command("pause")
+        web.command("resume")
     web.run(30)
     assert (web.images, web.last.converged) == ({first: 2}, True)
 
@@ -456,6 +465,18 @@ def test_undo_spares_another_image(*, loses_store: bool) -> None:
     web.command("resume", "b")
     web.run(30)
     assert web.images == {V1: 2}
+
+
+def test_undo_command_records_the_version() -> None:
+    """The command itself records the undone version as failed, in the request that writes the rollback."""
+    web, _ = _web(minAgeDays=0)
+    web.region.publish_image(V1)
+    web.until(lambda: web.images == {V1: 2} and web.last.converged)
+    seen = web.preview()
+    context = observe_context(web.fleet, seen.observed, seen.memory, web.region.clock.now)
+    request = ActionRequest(action=ActionName.ROLLOUT_UNDO, person=Person("ops", "user"))
+    change = rollout.decide(request, Situation(web.fleet, context, seen.plan))
+    assert (tags.ROLLOUT in change.tags, f"{V1}!" in change.tags[tags.IMAGES]) == (True, True)
 
 
 def test_edit_during_a_good_version() -> None:

@@ -578,7 +578,8 @@ class Events:
         context = self._context(ref)
         if control.refusal(context, command):
             return False
-        self._write(ref, tags.ROLLOUT, control.after_command(context, command))
+        for name, value in control.tags_after_command(context, command).items():
+            self._write(ref, name, value)
         if command is control.Command.UNDO:
             rollouts = advance.advance(context).values()
             self.undone.setdefault(ref.name, set()).update(found.image for found in rollouts)
