@@ -179,13 +179,12 @@ def _is_outside(context: PlanningContext, member: Member) -> bool:
 
 
 def _free(context: PlanningContext, found: Sequence[Member]) -> Iterator[Member]:
-    """Yield those of some VMs that may be replaced, in order."""
-    return (
-        one
-        for one in in_order(context, found)
-        if not disruption_blockers.protection(context, one, Action.REPLACE)
-        and not disruption_blockers.switched_off(context, one)
-    )
+    """Yield those of some VMs that may be replaced, in order. A suspension of deletions only delays that, and for all alike."""
+    for member in in_order(context, found):
+        protection = disruption_blockers.protection(context, member, Action.REPLACE)
+        is_protected = protection is not None and protection.reason is not Prevented.SUSPENDED
+        if not (is_protected or disruption_blockers.switched_off(context, member)):
+            yield member
 
 
 def _layout(context: PlanningContext) -> Layout:

@@ -358,7 +358,7 @@ class Plan:
         to_replace: VMs that are replaced later, because only a few are at a time.
         disruptions: All VMs that are to be replaced, drained, restarted or changed in place, now or later.
         substituted: VMs that do not count towards their pools, so that others are created beside them.
-        grace_ends: When the failure or the recovery of a zone, or the silence after a delete request, will have lasted long enough to act.
+        grace_ends: Other times at which the fleet can act: for a zone, after a silent delete request, or after a suspension.
         hook_calls: The hooks to call before the plan is made again.
         records: New values of other tags of the scale set, by name. An empty one removes the tag.
         outages: Where there is one: ``fleet``, ``pool NAME``, ``domain NAME``. Grace periods start again after it.

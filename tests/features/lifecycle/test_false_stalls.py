@@ -529,6 +529,20 @@ def test_retried_creation_hides_no_approval() -> None:
     assert (len(web.plan.creates), web.stalled) == (1, "ApprovalNeeded")
 
 
+@pytest.mark.parametrize(("minutes", "stalled"), [(8, None), (60, "RepairFailed")])
+def test_rebalancing_replaces_a_given_up_vm(minutes: int, stalled: str | None) -> None:
+    """A VM that repair has given up stalls its fleet only while the rebalancing that replaces it stays suspended for long."""
+    web = RunningFleet(repair={"graceMinutes": 1, "actions": ["Restart"]}, rebalance={})
+    web.missing = 1
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
+    web.until(lambda: web.stalled == "RepairFailed")
+    suspend_deletions(web, minutes)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
+    web.run(2)
+    assert web.stalled == stalled
+    web.converge()
+
+
 def test_rollout_awaits_repair_of_young_vm() -> None:
     """A rollout is not stuck at a new VM whose failure an outage excuses, if repair replaces it when it is an hour old."""
     repair = {"graceMinutes": 1, "actions": ["Restart", "Replace"]}
