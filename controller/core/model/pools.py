@@ -26,6 +26,7 @@ from controller.core.model.availability import (
     classify,
     is_surely_off,
     serves,
+    surely_never_ran,
 )
 from controller.core.model.roles import awaiting_quarantine
 from controller.core.model.tags import FORMER_POOL, REPLACES, SUBSTITUTE_FOR, created_from
@@ -81,9 +82,12 @@ def assign_pools(
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
-    # Failed creations have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
+    # VMs that surely never ran have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
     left = [vm for vm in others if vm.name not in assignment.pools]
-    have_all_failed = all(classify(vm.instance, now) is Phase.FAILED_CREATE for vm in left)
+    have_all_failed = all(
+        classify(vm.instance, now) is Phase.FAILED_CREATE and surely_never_ran(vm.instance, now)
+        for vm in left
+    )
     if have_all_failed and all((vm.pool or "") in by_name for vm in with_role):
         for member in left:
             assignment.add_to_empty(member)
