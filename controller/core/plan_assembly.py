@@ -11,13 +11,12 @@ from controller.core.autoscale.counts import has_open_edit
 from controller.core.cleanup import fleet_deletion
 from controller.core.context import pending_deletions
 from controller.core.disruption import marking, repair
-from controller.core.disruption.causes import all_candidates
-from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.disruption.causes import resumed_soon
 from controller.core.lifecycle import naming, set_up_record
-from controller.core.model.availability import AVAILABLE, Answer, is_being_stopped
+from controller.core.model.availability import AVAILABLE, is_being_stopped
 from controller.core.model.disruptions import Stage
 from controller.core.model.fleet_intent import desired_vms
-from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
+from controller.core.model.reasons import REPLACEMENTS, Blocked, Reason
 from controller.core.model.steps import (
     Create,
     Install,
@@ -40,8 +39,7 @@ from controller.core.status.spec_match import is_released
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from datetime import datetime
+    from collections.abc import Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -129,7 +127,7 @@ def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -
     active = (
         {one.member.name for one in marking.select(context).active} if draft.disruptions else set()
     )
-    resumed = _resumed_soon(context) if draft.disruptions else ()
+    resumed = resumed_soon(context) if draft.disruptions else ()
     gates = (
         steps.gate_call(context, pool, progress)
         for pool, progress in advance.running(context)
@@ -156,20 +154,6 @@ def _with_replacements(plan: Plan, context: PlanningContext, draft: PlanDraft) -
         outages=_outages(context),
         excused_until=failures.excused_until(context),
     )
-
-
-def _resumed_soon(context: PlanningContext) -> Iterator[datetime]:
-    """Yield when the suspended replacements of broken VMs go on, if that is soon. The plan may show only a repair that has given up."""
-    soon = context.now + PROGRESS_DEADLINE
-    for candidate in all_candidates(context):
-        wait = candidate.obstacle
-        is_cure = (
-            candidate.action is Action.REPLACE
-            and context.health[candidate.member.name] is Answer.NO
-        )
-        end = wait.until if wait and wait.reason is Prevented.SUSPENDED else None
-        if is_cure and end and end <= soon:
-            yield end
 
 
 def _outages(context: PlanningContext) -> tuple[str, ...]:

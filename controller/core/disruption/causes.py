@@ -25,6 +25,7 @@ from controller.core.disruption import (
 )
 from controller.core.disruption.budget import budget_of, restarts_with_substitute
 from controller.core.disruption.candidate import Candidate, Effect, begun, present_records
+from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
 from controller.core.disruption.hung import hung_vms
 from controller.core.disruption.spot_notices import find_noticed
 from controller.core.disruption.work import helper_obstacle
@@ -42,7 +43,8 @@ from controller.spec.values import Action, Process
 from providers.base import PowerState
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from datetime import datetime
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
@@ -120,6 +122,25 @@ def all_candidates(context: PlanningContext) -> Sequence[Candidate]:
         if _may_take_record(candidate, context.disruption_records.get(candidate.member.name))
         if not _gets_no_successor(context, candidate)
     ]
+
+
+def resumed_soon(context: PlanningContext) -> Iterator[datetime]:
+    """Yield when the suspended replacements of broken VMs go on, if that is soon. A plan may show only a repair that has given up."""
+    for candidate in all_candidates(context):
+        is_cure = (
+            candidate.action is Action.REPLACE
+            and context.health[candidate.member.name] is Answer.NO
+        )
+        if is_cure and candidate.obstacle and candidate.obstacle.reason is Prevented.SUSPENDED:
+            needed = (Process.CREATE, Process.DELETE, CAUSES[URGENCY[candidate.reason]].process)
+            blocks = (
+                suspension.block(context.fleet, process, context.now)
+                for process in needed
+                if process
+            )
+            end = max((block.until for block in blocks if block and block.until), default=None)
+            if end and end <= context.now + PROGRESS_DEADLINE:
+                yield end
 
 
 def _may_take_record(one: Candidate, record: DisruptionRecord | None) -> bool:

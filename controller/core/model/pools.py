@@ -82,15 +82,15 @@ def assign_pools(
             assignment.add_anyway(member)
         elif is_surely_off(member.instance, now):
             assignment.follow(member, active)
-    # VMs that surely never ran have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
+    # VMs that never ran have no data that an approval would protect. Their pool is a guess, so it must not lead other VMs.
     left = [vm for vm in others if vm.name not in assignment.pools]
     have_all_failed = all(
-        classify(vm.instance, now) is Phase.FAILED_CREATE and surely_never_ran(vm.instance, now)
+        classify(vm.instance, now) is Phase.FAILED_CREATE and is_surely_off(vm.instance, now)
         for vm in left
     )
     if have_all_failed and all((vm.pool or "") in by_name for vm in with_role):
         for member in left:
-            assignment.add_to_empty(member)
+            assignment.add_to_empty(member, now)
     return assignment.pools
 
 
@@ -332,9 +332,12 @@ class _Assignment:
         same_size = [pool for pool in pools if _has_size(pool, member)]
         self._assign(member, same_template or same_size or pools)
 
-    def add_to_empty(self, member: Member) -> None:
-        """Assign a VM to the pool without VMs that has its template, or else its size."""
+    def add_to_empty(self, member: Member, now: datetime) -> None:
+        """Assign a failed creation to the pool without VMs that has its template, or else its size."""
         empty = [pool for pool in self._fleet.pools if self._is_empty(pool, member)]
+        if not surely_never_ran(member.instance, now):
+            # In a pool that wants no VM, its deletion would be a scale-in, which a removed pool gets only with an approval.
+            empty = [pool for pool in empty if pool.wanted.desired]
         best = max((_fit(pool, member) for pool in empty), default=())
         if any(best):
             self._assign(member, [pool for pool in empty if _fit(pool, member) == best])

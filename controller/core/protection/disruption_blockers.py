@@ -38,13 +38,14 @@ def protection(
 
     What protects a VM from deletion does not prevent a restart, except a hold: its owner may want the VM as it is.
     """
+    disks = _data_disks(context, member) if action is Action.REPLACE and not is_asked else None
     if context.blockers.may_delete(member.name):
-        if action is Action.REIMAGE:
-            return reimage.obstacle(context, member)
-        return _data_disks(context, member) if action is Action.REPLACE and not is_asked else None
+        return reimage.obstacle(context, member) if action is Action.REIMAGE else disks
     ref = context.fleet.ref
     if action in _ERASING:
         found = context.blockers.by_name[member.name]
+        if disks and found.reason is Prevented.SUSPENDED:
+            return disks  # They outlast the suspension.
         return Blocked(found.reason, found.detail, member.name, found.until)
     if lock := read_only_lock(ref.instance_id(member.name), context.observed.locks):
         words = f"{lock.level} lock {describe_scope(ref, lock.scope)}"

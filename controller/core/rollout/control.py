@@ -42,11 +42,10 @@ def tags_after_command(
 ) -> dict[str, str]:
     """Return the tags that a command writes, with their values."""
     found = {ROLLOUT: after_command(context, command, pool_name)}
-    if command is Command.UNDO and context.fleet.update.image:
-        # An edit or a later version can end the rollback before a pass has recorded the undone version.
-        found[IMAGES] = followed_images.new_tag_value(
-            context, _progress_after(context, command, pool_name)
-        )
+    after = _progress_after(context, command, pool_name)
+    if context.fleet.update.image and any(progress.has_failed for progress in after.values()):
+        # Any command can store a rollback. An edit or a later version may end that before a pass has recorded the failed version.
+        found[IMAGES] = followed_images.new_tag_value(context, after)
     return found
 
 

@@ -543,6 +543,31 @@ def test_rebalancing_replaces_a_given_up_vm(minutes: int, stalled: str | None) -
     web.converge()
 
 
+@pytest.mark.parametrize("obstacle", ["data disk", "suspension"])
+def test_short_suspension_hides_no_lasting_obstacle(obstacle: str) -> None:
+    """A VM that repair has given up keeps its fleet stalled if its rebalancing cannot go on after a short suspension either."""
+    disks = [{"lun": 0, "sizeGiB": 32}] if obstacle == "data disk" else None
+    repair, update = {"graceMinutes": 1, "actions": ["Restart"]}, {"type": "OnDelete"}
+    web = RunningFleet(
+        template=template(dataDisks=disks),
+        repair=repair,
+        rebalance={},
+        update=update | {"dataDisks": "Discard"},
+    )
+    web.edit(template=template(), update=update)
+    web.missing = 1
+    web.region.add(HealthFault(vm(1), since=web.region.clock.elapsed))
+    web.until(lambda: web.stalled == "RepairFailed")
+    suspend_deletions(web, 8)
+    if obstacle == "suspension":
+        (short,) = web.spec["suspend"]
+        until = (web.region.clock.now + timedelta(hours=2)).isoformat()
+        web.edit(suspend=[short, short | {"process": "rebalance", "until": until}])
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": [web.vms[vm(1)].zone]})
+    web.run(2)
+    assert web.stalled == "RepairFailed"
+
+
 def test_rollout_awaits_repair_of_young_vm() -> None:
     """A rollout is not stuck at a new VM whose failure an outage excuses, if repair replaces it when it is an hour old."""
     repair = {"graceMinutes": 1, "actions": ["Restart", "Replace"]}

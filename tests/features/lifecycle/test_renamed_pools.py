@@ -701,14 +701,16 @@ def _fail_creations(web: RunningFleet, count: int) -> None:
     web.scenario(creations=(CreationFault(CreationOutcome.ALLOCATION_FAILED, count, at=now),))
 
 
-@pytest.mark.parametrize(("before", "after"), [(1, 1), (2, 1), (2, 0)])
-def test_failed_creations_follow_a_rename(before: int, after: int) -> None:
+@pytest.mark.parametrize(
+    ("before", "after", "minutes"), [(1, 1, 5), (1, 1, 120), (2, 1, 5), (2, 0, 5)]
+)
+def test_failed_creations_follow_a_rename(before: int, after: int, minutes: int) -> None:
     """A pool whose only VMs are failed creations is renamed without an approval, also if it shrinks."""
     web = RunningFleet(**pools(blue=0, other=1))
     _fail_creations(web, before)
     web.edit(**pools(blue=before, other=1))
     web.until(lambda: web.sent("create"))
-    web.skip(5)
+    web.skip(minutes)
     web.edit(**pools(front=after, other=1))
     web.converge(30)
     assert len(web.names("delete")) == before

@@ -467,6 +467,21 @@ def test_undo_spares_another_image(*, loses_store: bool) -> None:
     assert web.images == {V1: 2}
 
 
+def test_pause_records_a_skipped_version() -> None:
+    """A version whose rollback only a command has stored stays undone, although an edit takes it out of `skip` before the next pass."""
+    update = _following(minAgeDays=0) | {"steps": [{"members": 1, "bakeMinutes": 60}]}
+    web = RunningFleet(replicas=2, template=template("latest"), update=update)
+    first = next(iter(web.images))
+    web.region.publish_image(V1)
+    web.run(8)
+    web.edit(update=update | {"image": update["image"] | {"skip": [V1]}})
+    web.command("pause")
+    web.command("resume")
+    web.edit(update=update, template=template("latest", userData={"inline": "second"}))
+    web.converge(200)
+    assert web.images == {first: 2}
+
+
 def test_undo_command_records_the_version() -> None:
     """The command itself records the undone version as failed, in the request that writes the rollback."""
     web, _ = _web(minAgeDays=0)
