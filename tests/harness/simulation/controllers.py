@@ -11,10 +11,12 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
+from controller.core.acceptance.acceptance import SourceContent
 from controller.core.model.observed import Memory
 from controller.engine.audit.recorded_provider import context_of, with_audit
 from controller.engine.audit.trail import Trail, TrailError, Writer
 from controller.engine.daemon.service import Service, ServiceSettings
+from controller.engine.daemon.spec_watcher import READ_LIMIT_SECONDS
 from controller.engine.lease.command_lease import CommandShardLease
 from controller.engine.lease.fleet_lease import CommandLease, FleetLease, NoLease, key_of
 from controller.engine.lease.held_leases import HeldLeases
@@ -301,6 +303,7 @@ class Controllers:
         world = self._world
 
         async def run_in_thread[T](call: Callable[[], T], /) -> T:
+            began_at = world.now
             await process.checkpoint()
             world.maybe_kill(process, Fault.CRASH_FILE)
             await pass_time(world.rng.uniform(0.001, 0.02))
@@ -309,6 +312,9 @@ class Controllers:
             await pass_time(world.rng.uniform(0.001, 0.02))
             await process.checkpoint()
             world.maybe_kill(process, Fault.CRASH_FILE)
+            has_read_specs = isinstance(getattr(found, "content", None), SourceContent)
+            if has_read_specs and world.now - began_at >= READ_LIMIT_SECONDS:
+                world.rates.slow_reading_ended(process)
             return found
 
         return Host(
