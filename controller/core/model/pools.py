@@ -335,12 +335,13 @@ class _Assignment:
     def add_to_empty(self, member: Member, now: datetime) -> None:
         """Assign a failed creation to the pool without VMs that has its template, or else its size."""
         empty = [pool for pool in self._fleet.pools if self._is_empty(pool, member)]
+        best = max((_fit(pool, member) for pool in empty), default=())
+        likely = [pool for pool in empty if _fit(pool, member) == best]
         if not surely_never_ran(member.instance, now):
             # In a pool that wants no VM, its deletion would be a scale-in, which a removed pool gets only with an approval.
-            empty = [pool for pool in empty if pool.wanted.desired]
-        best = max((_fit(pool, member) for pool in empty), default=())
-        if any(best):
-            self._assign(member, [pool for pool in empty if _fit(pool, member) == best])
+            likely = [pool for pool in likely if pool.wanted.desired]
+        if any(best) and likely:
+            self._assign(member, likely)
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:
         """Assign an evicted VM of a renamed pool to the pool that its neighbours belong to now."""

@@ -716,14 +716,15 @@ def test_failed_creations_follow_a_rename(before: int, after: int, minutes: int)
     assert len(web.names("delete")) == before
 
 
-def test_old_failure_needs_its_approval() -> None:
+@pytest.mark.parametrize("unrelated", [{}, {"batch": 1}])
+def test_old_failure_needs_its_approval(unrelated: dict[str, int]) -> None:
     """A failed creation that is too old to prove that it never ran is not guessed into a pool without VMs, and deleted there."""
     web = RunningFleet(**pools(blue=0, other=1))
     _fail_creations(web, 1)
     web.edit(**pools(blue=1, other=1))
     web.until(lambda: web.sent("create"))
     web.skip(120)
-    web.edit(**pools(front=0, other=1))
+    web.edit(pools=pools(front=0, other=1)["pools"] + pools(NEW, **unrelated)["pools"])
     web.run(10)
     assert (web.names("delete"), web.stalled) == ([], "ApprovalNeeded")
     web.approve()

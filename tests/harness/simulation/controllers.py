@@ -312,9 +312,11 @@ class Controllers:
             await pass_time(world.rng.uniform(0.001, 0.02))
             await process.checkpoint()
             world.maybe_kill(process, Fault.CRASH_FILE)
-            has_read_specs = isinstance(getattr(found, "content", None), SourceContent)
-            if has_read_specs and world.now - began_at >= READ_LIMIT_SECONDS:
-                world.rates.slow_reading_ended(process)
+            specs = getattr(found, "content", None)
+            is_read = isinstance(specs, SourceContent) and specs.error is None
+            if is_read and world.now - began_at >= READ_LIMIT_SECONDS:
+                for fleet in specs.fleets:
+                    world.rates.freeze_ended(process, fleet.ref)
             return found
 
         return Host(

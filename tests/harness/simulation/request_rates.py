@@ -84,9 +84,9 @@ class Rates:
             if who is process:
                 one.woken_at = self._world.now
 
-    def slow_reading_ended(self, process: Process) -> None:
-        """A pause has made a reading of the specs time out, which froze the fleets. The end of a freeze gets a pass at once."""
-        self.claims_changed(process)
+    def freeze_ended(self, process: Process, ref: ScaleSetRef) -> None:
+        """A reading of the specs has succeeded after its time limit had frozen a fleet. That gets a pass at once."""
+        self._fleets[process, ref.name].woken_at = self._world.now
 
     def notice_arrived(self, process: Process, ref: ScaleSetRef) -> None:
         """A process has got a new eviction notice, which cannot wait for the end of a backoff."""
