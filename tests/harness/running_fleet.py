@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from controller.core.model.disruptions import PoolRollout
     from controller.core.model.observed import Memory
     from controller.core.model.steps import Plan
+    from controller.engine.observe.other_fleets import OtherFleets
     from controller.engine.pass_report import PassReport
     from controller.spec.values import Fleet
     from providers.base import Provider
@@ -187,6 +188,7 @@ class RunningFleet:
         self.hooks = ScriptedHooks(self.region.clock, dict(hooks or {}))
         self.services = Services(self.hooks, MemoryTemplateStore())
         self.memory: Memory | None = None
+        self.others: OtherFleets | None = None
         self.missing = 0
         self.pass_seconds = PASS_SECONDS
         self.requests: list[Request] = []
@@ -334,7 +336,12 @@ class RunningFleet:
     async def _pass(self) -> PassReport:
         clock = self.region.clock
         report = await run_pass(
-            self.fleet, self.provider, clock, memory=self.memory, services=self.services
+            self.fleet,
+            self.provider,
+            clock,
+            memory=self.memory,
+            others=self.others,
+            services=self.services,
         )
         self.memory = report.memory
         self.passes.append(Pass(self.minute, report, self.disruption_records, self.zones))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import has_open_edit, read_counts
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
+from controller.core.migration.record import read_record
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -166,7 +167,17 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
     is_wanted = approval_for(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
     if fleet.absent:
         return is_wanted and bool(context.by_phase.live)
-    return is_wanted and (bool(context.surplus()) or _shrinks_with_adopted_vm(context))
+    has_more = bool(context.surplus()) or _has_old_vms_left(context)
+    return is_wanted and (has_more or _shrinks_with_adopted_vm(context))
+
+
+def _has_old_vms_left(context: PlanningContext) -> bool:
+    """Whether a migration has yet to switch old VMs off. They are no surplus of a pool, and only some steps leave fewer VMs."""
+    migration = context.fleet.migration
+    if migration is None or migration.direction is not Direction.FORWARD:
+        return False
+    record = read_record(context.observed, migration)
+    return record is not None and not record.is_done
 
 
 def _shrinks_with_adopted_vm(context: PlanningContext) -> bool:

@@ -2,15 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 from datetime import timedelta
+from typing import TYPE_CHECKING
 
 import pytest
 
 from controller.core.autoscale.overrides import needed_consent
 from controller.core.model.autoscale import Override
 from controller.core.plan import observe_context
+from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
+from controller.engine.reconciler import run_pass
+from controller.spec.compile import compile_specs
+from controller.spec.yaml.source import SourceFile
+from providers.simulated.provider import SimulatedProvider
 from tests.harness.migrating_fleet import MigratingFleet
 from tests.harness.scaling_fleet import ScalingFleet
+
+if TYPE_CHECKING:
+    from controller.spec.values import Fleet
 
 pytestmark = pytest.mark.slow
 
@@ -104,6 +115,35 @@ def test_way_back_has_its_own_approval(directions: list[str]) -> None:
     web.approve()
     web.converge()
     assert (web.vms, len(web.old_serving)) == ({}, 30)
+
+
+def _neighbour(web: MigratingFleet, replicas: int) -> Fleet:
+    """Return the spec of another fleet in the resource group."""
+    document = json.loads(web.text) | {"metadata": {"name": "api"}}
+    own = {name: web.spec[name] for name in ("azure", "sizes", "template")}
+    document["spec"] = own | {"replicas": replicas}
+    (fleet,) = compile_specs([SourceFile("api.yaml", json.dumps(document).encode())]).fleets
+    return fleet
+
+
+def test_shared_removal_needs_one_approval() -> None:
+    """A migration to fewer VMs keeps its approval while the edit of another fleet, with which it is large, goes and comes."""
+    web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
+    provider, clock = SimulatedProvider(web.region), web.region.clock
+    asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
+    specs = {"api": _neighbour(web, 2)}
+    web.others = OtherFleets(
+        provider, clock, lambda: [SourcedFleet("", fleet) for fleet in (web.fleet, specs["api"])]
+    )
+    web.run(3)
+    assert web.stalled == "ApprovalNeeded"
+    web.approve()
+    web.until(lambda: web.old_names("deallocate"))
+    specs["api"] = _neighbour(web, 12)
+    web.run(3)
+    specs["api"] = _neighbour(web, 2)
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 8)
 
 
 def test_pause_keeps_the_approval() -> None:
