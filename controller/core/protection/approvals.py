@@ -55,7 +55,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     outside = 0 if fleet.absent or fleet.suspended else len(context.by_phase.outside)
-    must_wait = large_removal.must_wait(
+    must_wait = not _continues_approved_migration(context, used) and large_removal.must_wait(
         fleet, context.observed, by_edit, used, now, evicted=evicted
     )
     was_large = by_edit > 0 and large_removal.waits_with_removed_pool(fleet, context.observed, used)
@@ -76,6 +76,19 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     reason = needed.why if needed else "the edit was large with the pool that it removes"
     why = f"{removed + outside} of {members} VMs would be deleted: {reason}"
     return replace(approval_for(fleet, Cause.POOL_REMOVED, why, used, now), removes_pool=True)
+
+
+def _continues_approved_migration(context: PlanningContext, used: UsedApprovals) -> bool:
+    """Whether the last approval was for the numbers of a migration that still has old VMs on.
+
+    Its further steps do not wait for other fleets again. One that is large by itself still needs an approval: the old set may have grown.
+    """
+    fleet = context.fleet
+    if fleet.migration is None or fleet.migration.direction is not Direction.FORWARD:
+        return False
+    record = read_record(context.observed, fleet.migration)
+    token = token_in_direction(fleet, used.count - 1, Cause.REQUESTED, Direction.FORWARD)
+    return bool(record and record.on) and token in used.tokens[:1]
 
 
 def is_scale_in_unapproved(context: PlanningContext) -> bool:
@@ -167,17 +180,7 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
     is_wanted = approval_for(fleet, Cause.REQUESTED, "", used, context.now).token == in_use
     if fleet.absent:
         return is_wanted and bool(context.by_phase.live)
-    has_more = bool(context.surplus()) or _has_old_vms_left(context)
-    return is_wanted and (has_more or _shrinks_with_adopted_vm(context))
-
-
-def _has_old_vms_left(context: PlanningContext) -> bool:
-    """Whether a migration has yet to switch old VMs off. They are no surplus of a pool, and only some steps leave fewer VMs."""
-    migration = context.fleet.migration
-    if migration is None or migration.direction is not Direction.FORWARD:
-        return False
-    record = read_record(context.observed, migration)
-    return record is not None and not record.is_done
+    return is_wanted and (bool(context.surplus()) or _shrinks_with_adopted_vm(context))
 
 
 def _shrinks_with_adopted_vm(context: PlanningContext) -> bool:

@@ -17,7 +17,7 @@ from controller.engine.reconciler import run_pass
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.simulated.provider import SimulatedProvider
-from tests.harness.migrating_fleet import MigratingFleet
+from tests.harness.migrating_fleet import UNIFORM, MigratingFleet
 from tests.harness.scaling_fleet import ScalingFleet
 
 if TYPE_CHECKING:
@@ -127,7 +127,7 @@ def _neighbour(web: MigratingFleet, replicas: int) -> Fleet:
 
 
 def test_shared_removal_needs_one_approval() -> None:
-    """A migration to fewer VMs keeps its approval while the edit of another fleet, with which it is large, goes and comes."""
+    """A migration to fewer VMs needs no second approval while the edit of another fleet, with which it is large, goes and comes."""
     web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
     provider, clock = SimulatedProvider(web.region), web.region.clock
     asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
@@ -144,6 +144,21 @@ def test_shared_removal_needs_one_approval() -> None:
     specs["api"] = _neighbour(web, 2)
     web.converge()
     assert (web.old_on, len(web.serving)) == (set(), 8)
+
+
+def test_approval_covers_no_added_old_vms() -> None:
+    """If the owner adds many VMs to the old set during an approved migration, none is switched off without another approval."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.least = 0
+    web.run(2)
+    web.approve()
+    web.until(lambda: len(web.old_on) <= 8)
+    web.run(1)
+    web.owner.send("PATCH", UNIFORM, {"sku": {"name": "Standard_D2s_v5", "capacity": 46}})
+    web.owner.settle()
+    on = web.old_on
+    web.run(15)
+    assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
 
 
 def test_pause_keeps_the_approval() -> None:
