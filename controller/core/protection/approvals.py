@@ -82,13 +82,16 @@ def _continues_approved_migration(context: PlanningContext, used: UsedApprovals)
     """Whether the last approval was for the numbers of a migration that still has old VMs on.
 
     Its further steps do not wait for other fleets again. One that is large by itself still needs an approval: the old set may have grown.
+    Surplus VMs of the fleet itself are from a later edit, which that approval does not cover.
     """
     fleet = context.fleet
     if fleet.migration is None or fleet.migration.direction is not Direction.FORWARD:
         return False
     record = read_record(context.observed, fleet.migration)
+    # Using an approval raises the counter on which tokens depend.
     token = token_in_direction(fleet, used.count - 1, Cause.REQUESTED, Direction.FORWARD)
-    return bool(record and record.on) and token in used.tokens[:1]
+    is_approved = token in used.tokens[:1]
+    return is_approved and bool(record and record.on) and not context.surplus()
 
 
 def is_scale_in_unapproved(context: PlanningContext) -> bool:

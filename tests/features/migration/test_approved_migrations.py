@@ -146,6 +146,24 @@ def test_shared_removal_needs_one_approval() -> None:
     assert (web.old_on, len(web.serving)) == (set(), 8)
 
 
+def test_reverted_edit_waits_for_other_fleets() -> None:
+    """VMs that a migration has got for more replicas are not deleted under its approval when the edit is reverted."""
+    web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
+    web.least = 0
+    provider, clock = SimulatedProvider(web.region), web.region.clock
+    asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
+    shrunken = SourcedFleet("", _neighbour(web, 2))
+    web.others = OtherFleets(provider, clock, lambda: [SourcedFleet("", web.fleet), shrunken])
+    web.run(3)
+    web.approve()
+    web.until(lambda: len(web.vms) >= 5)
+    web.edit(replicas=16)
+    web.until(lambda: len(web.vms) >= 12)
+    web.edit(replicas=8)
+    web.run(20)
+    assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
+
+
 def test_approval_covers_no_added_old_vms() -> None:
     """If the owner adds many VMs to the old set during an approved migration, none is switched off without another approval."""
     web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
