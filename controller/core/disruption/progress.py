@@ -22,7 +22,7 @@ from controller.core.model.availability import Phase
 from controller.core.model.reasons import REPLACEMENTS, Blocked, Prevented, Reason
 from controller.core.model.serials import serial_of
 from controller.core.model.tags import REPLACES
-from controller.core.rollout import advance, failures, outage
+from controller.core.rollout import advance, failures, outage, second_try
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -225,7 +225,9 @@ def _has_failed(context: PlanningContext, member: Member, work: _Work) -> bool:
 
 def _has_other_cause(context: PlanningContext, member: Member, work: _Work) -> bool:
     """Whether a VM is not available because of a person, a restart or an outage."""
-    is_in_failing_zone = context.topology.domain_of(member) in outage.failing_domains(context)
+    # An old VM that was down still shows the outage of its domain after it has made room for this one.
+    failing = outage.failing_domains(context) | second_try.tried_domains(context, work.pool)
+    is_in_failing_zone = context.topology.domain_of(member) in failing
     is_in_outage = is_in_failing_zone or outage.affects_old_vms(context, work.pool)
     is_awaited = context.now < (failures.awaited_until(context, member) or context.now)
     return is_in_outage or is_awaited or failures.is_excused(context, member)

@@ -490,6 +490,19 @@ def test_vacated_place_yields_to_second_try() -> None:
     assert [request.zone == deletion.zone for request in web.sent("create")[:2]] == [True, False]
 
 
+def test_rollout_continues_when_its_zone_recovers() -> None:
+    """Successors that fail in an unhealthy zone are few, and do not make the rollout wait for longer than the outage lasts."""
+    web = Web(replicas=6, update=quick(maxSurge=0, maxUnavailable=1))
+    web.missing = 2
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.region.make_unhealthy(zone=web.sent("delete")[0].zone, seconds=90 * 60)
+    web.run(85)
+    assert (web.stalled, len(web.sent("create"))) == ("NoProgress", 6)
+    web.converge(30)
+    assert (web.images, web.zones) == ({NEW: 6}, EVEN)
+
+
 def test_proven_template_keeps_a_vacated_place() -> None:
     """Once new VMs serve, a successor waits for its zone through an outage, so that the spare zone holds afterwards."""
     web = Web(replicas=4, spare="Zone", update=quick(maxSurge=0, maxUnavailable=1))
