@@ -293,11 +293,13 @@ def _put_aside(outcomes: Outcomes, member: Member, record: DisruptionRecord) -> 
     """Keep the request for a VM whose pool may only be lost in a merge. It serves meanwhile, unless a person has taken it out."""
     is_off = record.acted_at and member.instance.power_state is not PowerState.RUNNING
     is_taken_out = record.action is Action.DRAIN or (record.is_by_person and is_off)
-    is_busy = record.is_in_progress(member.instance, outcomes.context.now)
-    if is_taken_out or record.has_lasting_drain or is_busy or not record.has_no_traffic:
+    one = Candidate(member, Reason.ASKED, "its pool is no longer in the spec", record.action)
+    if is_taken_out or record.has_lasting_drain or not record.has_no_traffic:
         outcomes.disruption_records[member.name] = record
+    elif record.is_in_progress(member.instance, outcomes.context.now):
+        waits = actions.waits_after(outcomes.context, one, record)
+        outcomes.add(one, record, Stage.IN_PROGRESS, waits)
     else:
-        one = Candidate(member, Reason.ASKED, "its pool is no longer in the spec", record.action)
         outcomes.restore(one, replace(record, waits=record.acted_at is None), Stage.PENDING, None)
 
 

@@ -11,6 +11,7 @@ from controller.core.disruption import disruption_records, power
 from controller.core.model import tag_values, tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.plan import observe_context
+from controller.core.requeue.next_observation import ACTING_SECONDS
 from controller.spec.values import Action
 from providers.base import Health, TagChange, TrafficChange
 from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Transient
@@ -595,6 +596,20 @@ def test_removed_pool_keeps_a_returning_vm(action: Action) -> None:
     web.edit()
     web.converge()
     assert min(request.serving for request in web.sent("delete")) == 4
+
+
+def test_removed_pool_follows_its_restart() -> None:
+    """A VM whose pool is removed during its restart is still watched, so that it gets its traffic back as soon as it runs."""
+    spec = pools(a=2, b=2)
+    spec["pools"][1]["template"] = template(NEW)
+    web = RunningFleet(**spec, drain={"timeoutMinutes": 2}, update=quick(maxUnavailable=1))
+    web.ask(vm(3), action=Action.RESTART)
+    web.until(lambda: web.sent("restart"))
+    web.edit(**pools(a=2))
+    web.run(1)
+    assert [(work.instance, work.stage) for work in web.plan.disruptions] == [(vm(3), "InProgress")]
+    assert web.plan.next_pass_seconds == ACTING_SECONDS
+    web.until(lambda: vm(3) in web.serving, minutes=4)
 
 
 def test_removed_pool_completes_one_drain() -> None:
