@@ -106,17 +106,20 @@ class Owner:
         )
         self.settle()
 
-    def availability_set(self, count: int, tags: Any = CONSENT) -> None:
-        """Create the availability set ``legacy`` with the VMs ``legacy_0`` and so on."""
-        self.send("PUT", AVAILABILITY_SET, _PLACE | {"tags": tags, "sku": {"name": "Aligned"}})
+    def availability_set(
+        self, count: int, tags: Any = CONSENT, path: str = AVAILABILITY_SET
+    ) -> None:
+        """Create an availability set. That named ``legacy`` has the VMs ``legacy_0`` and so on."""
+        name = path.rpartition("/")[2]
+        self.send("PUT", path, _PLACE | {"tags": tags, "sku": {"name": "Aligned"}})
         for number in range(count):
             model = _model() | {
                 "hardwareProfile": {"vmSize": "Standard_D2s_v5"},
-                "availabilitySet": {"id": AVAILABILITY_SET},
+                "availabilitySet": {"id": path},
             }
-            model["osProfile"]["computerName"] = f"legacy{number}"
+            model["osProfile"]["computerName"] = f"{name}{number}"
             self.send(
-                "PUT", f"{COMPUTE}/virtualMachines/legacy_{number}", _PLACE | {"properties": model}
+                "PUT", f"{COMPUTE}/virtualMachines/{name}_{number}", _PLACE | {"properties": model}
             )
         self.settle()
 

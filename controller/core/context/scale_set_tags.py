@@ -205,6 +205,7 @@ def _finished(written: Mapping[str, str], plan: Plan) -> dict[str, str]:
         tags.SUCCESSORS,
         tags.DOWN,
         tags.VACATED,
+        tags.MIGRATION_ACCEPTED,
     ]
     if pace.is_dispensable(tag_values.joined(found, tags.DISRUPTIONS)):
         dispensable.append(tags.DISRUPTIONS)

@@ -17,11 +17,12 @@ from controller.core.gate.old_set import OldSetGate
 from controller.core.migration import share
 from controller.core.migration.old_vm import MarkedVm, Next
 from controller.core.migration.record import (
-    format_record,
+    Accepted,
     key_of,
     most_marks,
     read_kept,
     read_record,
+    tags_of,
     with_kept,
 )
 from controller.core.migration.state import (
@@ -42,7 +43,7 @@ from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import MIGRATION
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import suspension
-from controller.core.protection.approvals import is_scale_in_unapproved
+from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
 from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Direction, Process
 from providers.base import Health, LockLevel, PowerState, ProvisioningState
@@ -97,17 +98,21 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
     record = state.record
     if record and acts:
         record = _next_record(state, record, work, existing)
+        record = replace(record, accepted=_accepted(context, state, record, work))
     waits = [*filter(None, (one.waits for one in work.marked.values())), *work.waits]
     draft.add_steps(filter(None, (one.step for one in work.marked.values())))
     draft.hook_calls += (call for one in work.marked.values() for call in one.calls)
     draft.blocked += [one for one in waits if one.reason not in _PASSING]
     kept = size_before(fleet, context.observed, size)
-    text = format_record(record) if record else with_kept(context.observed, kept)
+    wanted = tags_of(record) if record else {MIGRATION: with_kept(context.observed, kept)}
     is_writable = acts and (context.observed.exists or draft.steps)
-    is_changed = bool(is_writable and text != tag_values.read(context.observed, MIGRATION))
-    if is_changed:
-        draft.records[MIGRATION] = text
-    is_moving = is_changed or any(one.reason in _PASSING for one in waits)
+    changed = {
+        name: text
+        for name, text in wanted.items()
+        if is_writable and text != tag_values.read(context.observed, name)
+    }
+    draft.records |= changed
+    is_moving = bool(changed) or any(one.reason in _PASSING for one in waits)
     draft.migration = _progress(
         replace(state, record=record), new, existing, waits, is_moving=is_moving
     )
@@ -291,6 +296,25 @@ def _way_back(one: MarkedVm) -> Next:
 def _startable(state: State) -> list[OldVm]:
     is_recorded = state.record is not None and state.record.old > 0
     return [one for one in state.returnable() if is_recorded and one.power_state in _STARTABLE]
+
+
+def _accepted(
+    context: PlanningContext, state: State, record: Record, work: _Work
+) -> Accepted | None:
+    """Return the numbers that are accepted after this pass. Only an approval allows more old VMs, or fewer new ones for them."""
+    direction = state.migration.direction
+    if direction is Direction.BACK or record.is_done:
+        return None
+    worth = min(record.old, record.worth or 0)
+    wanted = min(worth, max(0, state.fleet.replicas - record.new))
+    approval = needed_approval(context)
+    is_approved = approval is not None and approval.given and approval.holds_scale_in
+    if is_approved and direction is Direction.FORWARD:
+        return Accepted(record.old, wanted)
+    if record.accepted is None:
+        return Accepted(record.old, worth) if work.new else None
+    # An edit that is reverted needs a new approval when it comes again.
+    return replace(record.accepted, new=max(record.accepted.new, min(wanted, record.accepted.old)))
 
 
 def _next_record(state: State, record: Record, work: _Work, existing: int) -> Record:

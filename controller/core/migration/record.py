@@ -5,6 +5,9 @@ the fleet at the beginning, the old VMs that are on, and after ``+`` the new VMs
 which keeps the value short. Until a migration can begin, a last entry such as ``=3`` has the number of VMs that the fleet keeps.
 
 A VM has one entry, with the start of its drain. With hooks, another one before it has the time in their ``id``.
+
+``evenkeel-migration-accepted`` is a tag of its own, because version 0.2.0 discards a record with an entry that it does not know.
+``3fa9c1d2/6/4`` says that six VMs of that old set may give way to four.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from controller.core.model import tag_values
-from controller.core.model.tags import MIGRATION
+from controller.core.model.tags import MIGRATION, MIGRATION_ACCEPTED
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,8 +36,17 @@ _NUMBER = "([0-9]{1,4})"
 _HEAD = re.compile(
     rf"([0-9a-f]{{8}})/{_NUMBER}/{_NUMBER}/{_NUMBER}/(p?)([du]?)(?:@({tag_values.TIME}))?(?:\+{_NUMBER})?"
 )
+_ACCEPTED = re.compile(rf"([0-9a-f]{{8}})/{_NUMBER}/{_NUMBER}")
 _KEPT = re.compile(rf"={_NUMBER}")
 _ENTRY = re.compile(rf"(!?)([0-9a-f]{{8}})(?:@({tag_values.TIME}))?")
+
+
+@dataclass(frozen=True, slots=True)
+class Accepted:
+    """That ``old`` VMs give way to ``new`` ones needs no approval any more: it has got one, or needed none when it began."""
+
+    old: int
+    new: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +66,7 @@ class Record:
         marks: The old VMs that are being taken out of service or put back, with the start of their drain.
         ids: The time in the ``id`` of the hook calls of each drain. It is recorded before the first call, the start after it.
         left_off: Old VMs that were off at the beginning, and are never started.
+        accepted: None until the migration begins or is approved, and again once it is complete or goes back.
     """
 
     source: str
@@ -68,6 +81,14 @@ class Record:
     marks: Mapping[str, datetime | None] = field(default_factory=dict)
     ids: Mapping[str, datetime | None] = field(default_factory=dict)
     left_off: frozenset[str] = frozenset()
+    accepted: Accepted | None = None
+
+    def count_for_approval(self, vms: int) -> int:
+        """Return as how many VMs of the fleet this many old ones count. Accepted ones count as those that they give way to."""
+        if self.accepted is None:
+            return vms
+        covered = min(vms, self.accepted.old)
+        return covered * self.accepted.new // max(1, self.accepted.old) + vms - covered
 
 
 def most_marks(record: Record | None) -> int:
@@ -101,7 +122,20 @@ def read_record(observed: Observed, migration: Migration | None = None) -> Recor
         marks=dict(marks),
         ids=dict(reversed(marks)),
         left_off=frozenset(one[2] for one in entries if one and one[1]),
+        accepted=_read_accepted(observed, found[1]),
     )
+
+
+def _read_accepted(observed: Observed, source: str) -> Accepted | None:
+    found = _ACCEPTED.fullmatch(tag_values.read(observed, MIGRATION_ACCEPTED))
+    return Accepted(int(found[2]), int(found[3])) if found and found[1] == source else None
+
+
+def tags_of(record: Record) -> dict[str, str]:
+    """Return the values of both tags. An empty one is removed."""
+    accepted = record.accepted
+    numbers = f"{record.source}/{accepted.old}/{accepted.new}" if accepted else ""
+    return {MIGRATION: format_record(record), MIGRATION_ACCEPTED: numbers}
 
 
 def format_record(record: Record) -> str:

@@ -101,10 +101,7 @@ def with_share(fleet: Fleet, migration: Migration, observed: Observed, new: NewV
 
 
 def old_vms_in_place(fleet: Fleet, observed: Observed, new: int) -> int:
-    """Count the old VMs that the migration will switch off, and in whose place none of the ``new`` VMs exists yet.
-
-    Once it has begun to do so, its numbers were accepted, and several small VMs count as the one that they give way to.
-    """
+    """Count the old VMs that the migration will switch off, and in whose place none of the ``new`` VMs exists yet."""
     fleet = whole(fleet)
     if (
         fleet.absent
@@ -115,9 +112,7 @@ def old_vms_in_place(fleet: Fleet, observed: Observed, new: int) -> int:
     record = read_state(fleet, fleet.migration, observed, min(new, fleet.count)).record
     if record is None or record.is_done or not fleet.count:
         return 0
-    has_begun = record.marks or record.on < record.old
-    worth = min(record.old, record.worth or 0) if has_begun else record.old
-    on = -(-record.on * worth // max(1, record.old))
+    worth, on = map(record.count_for_approval, (record.old, record.on))
     surge, _ = budget_of(fleet)
     return max(0, min(on, max(record.new + worth - new, on - surge)))
 

@@ -79,6 +79,7 @@ SUCCESSORS = "evenkeel-successors"
 DOWN = "evenkeel-down"
 QUARANTINE = "evenkeel-quarantine"
 MIGRATION = "evenkeel-migration"
+MIGRATION_ACCEPTED = "evenkeel-migration-accepted"
 MIGRATE_TO = "evenkeel-migrate-to"
 
 RELEASED = "none"

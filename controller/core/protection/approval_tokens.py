@@ -1,7 +1,8 @@
 """The tokens of approvals. Each is valid once.
 
 A token is computed from the scale set, the cause, the numbers of VMs to be left, the direction of a migration and a counter
-of approvals, so that labels or a reordered spec do not change it. That of an adoption also depends on the VMs that it adds.
+of approvals, so that labels or a reordered spec do not change it. That of an adoption also depends on the VMs that it adds,
+and those of a migrating fleet on the old set and its size.
 The scale set's tag ``evenkeel-approved`` has the counter and records each used approval before the first VM is deleted.
 The deletion may then continue for a day, in as many passes as needed.
 
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import most_replicas
 from controller.core.autoscale.replicas import basis_of
+from controller.core.migration.state import read_state
 from controller.core.model.steps import Approval
 from controller.core.model.tags import APPROVED, FIRST_COUNT, SURPLUS, number_of, parse_time
 from controller.core.protection.limits import approval_token
@@ -69,17 +71,19 @@ class UsedApprovals:
     """The counter of approvals of a scale set, and the last used tokens, the latest first.
 
     ``since`` is when the latest was first used; None if its deletion is complete.
-    ``members`` are the present VMs, and are not stored.
+    ``members`` are the present VMs and ``old_set`` is the number for the old VMs of a migration. These two are not stored.
     """
 
     count: int = 0
     tokens: tuple[str, ...] = ()
     since: datetime | None = None
     members: Sequence[Member] = field(default=(), repr=False, compare=False)
+    old_set: int = 0
 
     def number_for(self, fleet: Fleet, cause: Cause) -> int:
         """Return the number from which the next token for this cause is computed."""
-        return self.count + (_adopted_number(fleet, self.members) if cause is Cause.ADOPTION else 0)
+        adopted = _adopted_number(fleet, self.members) if cause is Cause.ADOPTION else 0
+        return self.count + self.old_set + adopted
 
     @property
     def accepts_token_of_text(self) -> bool:
@@ -92,10 +96,18 @@ class UsedApprovals:
         return self.tokens[0] if is_valid and self.tokens else ""
 
 
-def read_approvals(observed: Observed) -> UsedApprovals:
+def read_approvals(fleet: Fleet, observed: Observed) -> UsedApprovals:
     """Return what the tokens of a fleet depend on beside its spec."""
     used = parse(approved_tag(observed).get(APPROVED))
-    return replace(used, members=observed.members)
+    migration = fleet.migration
+    record = read_state(fleet, migration, observed, 0).record if migration else None
+    old_set = old_set_number(record.source, record.old) if record else 0
+    return replace(used, members=observed.members, old_set=old_set)
+
+
+def old_set_number(source: str, size: int) -> int:
+    """Return a number for the old VMs of a migration. The spec cannot tell how many there are."""
+    return number_of(f"{source} {size}")
 
 
 def _adopted_number(fleet: Fleet, members: Sequence[Member]) -> int:
@@ -164,11 +176,9 @@ def deletion_tokens(fleet: Fleet, count: int, members: Sequence[Member] = ()) ->
 def is_still_awaited(
     fleet: Fleet, token: str, used: UsedApprovals, causes: tuple[Cause, ...] = _DELETIONS
 ) -> bool:
-    """Whether the token of a recorded wait is for the present numbers. Another direction of a migration ends no wait."""
-    return bool(token) and any(
-        token == token_in_direction(fleet, used.number_for(fleet, cause), cause, direction)
-        for direction in (None, *Direction)
-        for cause in causes
+    """Whether the token of a recorded wait is unused and for the present numbers. No change of a migration ends a wait."""
+    return token not in used.tokens and any(
+        _is_for(fleet, token, causes, direction) for direction in (None, *Direction)
     )
 
 
@@ -184,17 +194,16 @@ def second_fleet_token(fleet: Fleet, former: str) -> str:
 
 def is_token_of(fleet: Fleet, token: str) -> bool:
     """Whether a token is for something that this spec asks for. Only the scale set shows whether it is still valid."""
-    return token == approval_token(fleet) or _is_for(fleet, token, Cause)
+    return token == approval_token(fleet) or _is_for(fleet, token, Cause, _direction(fleet))
 
 
-def _is_for(fleet: Fleet, token: str, causes: Iterable[Cause]) -> bool:
+def _is_for(fleet: Fleet, token: str, causes: Iterable[Cause], direction: Direction | None) -> bool:
     """Whether a token is that of this spec for one of the causes, with any number."""
     if _TOKEN.fullmatch(token) is None:
         return False
     number = int(token, 16)
     return any(
-        (number - _first_token(fleet, cause, _direction(fleet))) * _STEP_INVERSE % _TOKENS
-        < _NUMBERS
+        (number - _first_token(fleet, cause, direction)) * _STEP_INVERSE % _TOKENS < _NUMBERS
         for cause in causes
     )
 
@@ -226,6 +235,15 @@ def is_given(fleet: Fleet, used: UsedApprovals, now: datetime) -> bool:
     return any(approval_for(fleet, cause, "", used, now).given for cause in _DELETIONS)
 
 
+def _goes_on(fleet: Fleet, used: UsedApprovals, cause: Cause) -> bool:
+    """Whether the token that was used last is for this cause, this spec and the present old set."""
+    # The number of an adoption changes when one of its VMs goes. Beside an old set, that cannot be told from a change of that set.
+    if cause is Cause.ADOPTION and not used.old_set:
+        return _is_for(fleet, used.tokens[0], (cause,), _direction(fleet))
+    # Using an approval raises the counter.
+    return used.tokens[0] == deletion_token(fleet, used.number_for(fleet, cause) - 1, cause)
+
+
 def approval_for(
     fleet: Fleet, cause: Cause, why: str, used: UsedApprovals, now: datetime
 ) -> Approval:
@@ -236,7 +254,7 @@ def approval_for(
     # When the VMs are adopted, or the rules accepted, the rest of the deletion is an ordinary one.
     causes = (cause, Cause.ADOPTION, Cause.AUTOSCALE) if cause is Cause.REQUESTED else (cause,)
     in_use = used.in_use(now)
-    if in_use and (in_use == of_text or _is_for(fleet, in_use, causes)):
+    if in_use and (in_use == of_text or any(_goes_on(fleet, used, other) for other in causes)):
         return Approval(in_use, why, given=True)
     given = set((fleet.approval or "").split())
     if of_text and of_text in given and of_text not in used.tokens:

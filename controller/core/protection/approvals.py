@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from controller.core.autoscale.counts import has_open_edit, read_counts
 from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
-from controller.core.migration.record import read_record
 from controller.core.model.tags import APPROVED
 from controller.core.protection import large_removal
 from controller.core.protection.approval_tokens import (
@@ -55,7 +54,7 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     outside = 0 if fleet.absent or fleet.suspended else len(context.by_phase.outside)
-    must_wait = not _continues_approved_migration(context, used) and large_removal.must_wait(
+    must_wait = large_removal.must_wait(
         fleet, context.observed, by_edit, used, now, evicted=evicted
     )
     was_large = by_edit > 0 and large_removal.waits_with_removed_pool(fleet, context.observed, used)
@@ -78,22 +77,6 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     return replace(approval_for(fleet, Cause.POOL_REMOVED, why, used, now), removes_pool=True)
 
 
-def _continues_approved_migration(context: PlanningContext, used: UsedApprovals) -> bool:
-    """Whether the last approval was for the numbers of a migration that still has old VMs on.
-
-    Its further steps do not wait for other fleets again. One that is large by itself still needs an approval: the old set may have grown.
-    Surplus VMs of the fleet itself are from a later edit, which that approval does not cover.
-    """
-    fleet = context.fleet
-    if fleet.migration is None or fleet.migration.direction is not Direction.FORWARD:
-        return False
-    record = read_record(context.observed, fleet.migration)
-    # Using an approval raises the counter on which tokens depend.
-    token = token_in_direction(fleet, used.count - 1, Cause.REQUESTED, Direction.FORWARD)
-    is_approved = token in used.tokens[:1]
-    return is_approved and bool(record and record.on) and not context.surplus()
-
-
 def is_scale_in_unapproved(context: PlanningContext) -> bool:
     """Whether surplus VMs, or those of a fleet that is to be deleted, wait for an approval."""
     needed = needed_approval(context)
@@ -109,7 +92,7 @@ def is_put_to_use(context: PlanningContext, plan: Plan) -> bool:
 
 def read_used(context: PlanningContext) -> UsedApprovals:
     """Return the approvals of the scale set. Adopting VMs ends the one in use, which was given without them."""
-    used = read_approvals(context.observed)
+    used = read_approvals(context.fleet, context.observed)
     return replace(used, since=None) if context.adopting else used
 
 
@@ -175,7 +158,9 @@ def is_unfinished(context: PlanningContext, used: UsedApprovals) -> bool:
         return False
     is_paused = fleet.migration is not None and fleet.migration.direction is Direction.PAUSED
     before_pause = (
-        token_in_direction(fleet, used.count - 1, Cause.REQUESTED, direction)
+        token_in_direction(
+            fleet, used.number_for(fleet, Cause.REQUESTED) - 1, Cause.REQUESTED, direction
+        )
         for direction in (Direction.FORWARD, Direction.BACK)
     )
     if is_paused and not fleet.absent and in_use in before_pause:

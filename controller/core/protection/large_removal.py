@@ -117,7 +117,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     """
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet, observed)
-    used = approval_tokens.read_approvals(observed)
+    used = approval_tokens.read_approvals(fleet, observed)
     record = parse(_tags(observed).get(SCALED_IN))
     is_old = (
         approval_tokens.is_still_awaited(fleet, record.waiting, used)
@@ -202,7 +202,7 @@ def new_tag_value(
 
 def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
     """A large removal waits with the token of its numbers, because that of an adoption would end with the adopted VMs."""
-    used = approval_tokens.read_approvals(observed)
+    used = approval_tokens.read_approvals(fleet, observed)
     is_of_numbers = approval_tokens.is_still_awaited(fleet, approval.token, used, _OF_NUMBERS)
     if is_of_numbers or not approval.in_large_removal:
         return approval
@@ -211,7 +211,7 @@ def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approv
 
 def _is_wait_paused(fleet: Fleet, observed: Observed, record: ScaleInRecord) -> bool:
     """Whether the recorded wait is that of a migration which is only paused."""
-    used = approval_tokens.read_approvals(observed)
+    used = approval_tokens.read_approvals(fleet, observed)
     is_paused = fleet.migration is not None and fleet.migration.direction is Direction.PAUSED
     return is_paused and approval_tokens.is_still_awaited(fleet, record.waiting, used)
 

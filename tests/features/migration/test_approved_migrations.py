@@ -5,20 +5,23 @@ from __future__ import annotations
 import asyncio
 import json
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from controller.core.autoscale.overrides import needed_consent
 from controller.core.model.autoscale import Override
+from controller.core.model.tags import MIGRATION
 from controller.core.plan import observe_context
 from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.reconciler import run_pass
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.simulated.provider import SimulatedProvider
-from tests.harness.migrating_fleet import UNIFORM, MigratingFleet
+from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet
+from tests.harness.running_fleet import NEW, quick
 from tests.harness.scaling_fleet import ScalingFleet
+from tests.harness.thorough import one_in
 
 if TYPE_CHECKING:
     from controller.spec.values import Fleet
@@ -126,36 +129,69 @@ def _neighbour(web: MigratingFleet, replicas: int) -> Fleet:
     return fleet
 
 
-def test_shared_removal_needs_one_approval() -> None:
-    """A migration to fewer VMs needs no second approval while the edit of another fleet, with which it is large, goes and comes."""
-    web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
+def _beside_neighbour(web: MigratingFleet, replicas: int) -> None:
+    """Give the spec of the other fleet, which has 12 VMs, these replicas."""
     provider, clock = SimulatedProvider(web.region), web.region.clock
-    asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
-    specs = {"api": _neighbour(web, 2)}
-    web.others = OtherFleets(
-        provider, clock, lambda: [SourcedFleet("", fleet) for fleet in (web.fleet, specs["api"])]
-    )
+    if web.others is None:
+        asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
+    other = SourcedFleet("", _neighbour(web, replicas))
+    web.others = OtherFleets(provider, clock, lambda: [SourcedFleet("", web.fleet), other])
+
+
+def _approved_with_neighbour(**spec: Any) -> MigratingFleet:
+    """A migration from 16 VMs to 8 that was approved because another fleet shrinks too."""
+    web = MigratingFleet(16, **{"replicas": 8, "update": {"maxSurge": 1}, **spec})
+    _beside_neighbour(web, 2)
     web.run(3)
     assert web.stalled == "ApprovalNeeded"
     web.approve()
+    return web
+
+
+def _grow_old_set(web: MigratingFleet, capacity: int) -> None:
+    web.owner.send("PATCH", UNIFORM, {"sku": {"name": "Standard_D2s_v5", "capacity": capacity}})
+    web.owner.settle()
+
+
+def _has_asked(web: MigratingFleet) -> bool:
+    return any(one.report.plan.awaits_approval for one in web.passes)
+
+
+def test_shared_removal_needs_one_approval() -> None:
+    """A migration to fewer VMs needs no second approval while the edit of another fleet, with which it is large, goes and comes."""
+    web = _approved_with_neighbour()
     web.until(lambda: web.old_names("deallocate"))
-    specs["api"] = _neighbour(web, 12)
+    _beside_neighbour(web, 12)
     web.run(3)
-    specs["api"] = _neighbour(web, 2)
+    _beside_neighbour(web, 2)
     web.converge()
     assert (web.old_on, len(web.serving)) == (set(), 8)
 
 
+def test_rollout_needs_no_second_approval() -> None:
+    """The additional VM of a rollout does not make an approved migration wait for another fleet again."""
+    web = _approved_with_neighbour(update=quick(maxSurge=1))
+    web.until(lambda: len(web.serving) >= 4)
+    web.forget()
+    web.edit(NEW)
+    web.converge()
+    assert (web.old_on, web.images, _has_asked(web)) == (set(), {NEW: 8}, False)
+
+
+def test_begun_migration_removes_no_more() -> None:
+    """A migration that needed no approval when it began is no part of a large removal that another fleet begins later."""
+    web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
+    _beside_neighbour(web, 12)
+    web.until(lambda: len(web.old_on) <= 12)
+    _beside_neighbour(web, 2)
+    web.converge()
+    assert (web.old_on, _has_asked(web)) == (set(), False)
+
+
 def test_reverted_edit_waits_for_other_fleets() -> None:
     """VMs that a migration has got for more replicas are not deleted under its approval when the edit is reverted."""
-    web = MigratingFleet(16, replicas=8, update={"maxSurge": 1})
+    web = _approved_with_neighbour()
     web.least = 0
-    provider, clock = SimulatedProvider(web.region), web.region.clock
-    asyncio.run(run_pass(_neighbour(web, 12), provider, clock))
-    shrunken = SourcedFleet("", _neighbour(web, 2))
-    web.others = OtherFleets(provider, clock, lambda: [SourcedFleet("", web.fleet), shrunken])
-    web.run(3)
-    web.approve()
     web.until(lambda: len(web.vms) >= 5)
     web.edit(replicas=16)
     web.until(lambda: len(web.vms) >= 12)
@@ -164,18 +200,76 @@ def test_reverted_edit_waits_for_other_fleets() -> None:
     assert (web.sent("delete"), web.stalled) == ([], "ApprovalNeeded")
 
 
-def test_approval_covers_no_added_old_vms() -> None:
-    """If the owner adds many VMs to the old set during an approved migration, none is switched off without another approval."""
+def test_repeated_edit_needs_another_approval() -> None:
+    """An approved edit from 24 replicas to 2 that is reverted during the migration waits again when it comes back."""
+    web = MigratingFleet(24, update={"maxSurge": 1})
+    web.least = 0
+    web.until(lambda: web.old_names("deallocate"))
+    web.edit(replicas=2)
+    web.run(1)
+    web.approve()
+    web.run(1)
+    web.edit(replicas=24)
+    web.run(3)
+    on = web.old_on
+    web.edit(replicas=2)
+    web.run(10)
+    assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
+
+
+def test_way_back_ends_the_approval() -> None:
+    """An approved migration that is undone needs a new approval when it begins again."""
+    web = _approved_with_neighbour()
+    web.until(lambda: web.old_names("deallocate"))
+    _beside_neighbour(web, 12)
+    web.edit(migration="Back")
+    web.converge()
+    _beside_neighbour(web, 2)
+    web.edit(migration="Forward")
+    web.run(20)
+    assert (len(web.old_on), web.stalled) == (16, "ApprovalNeeded")
+
+
+@pytest.mark.parametrize("passes", [0, 1, 10])
+def test_approval_covers_no_other_old_set(passes: int) -> None:
+    """The approval of a migration, used or not, switches off no VM of another old set of the same size."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.least = 0
+    other = AVAILABILITY_SET.replace("legacy", "second")
+    web.owner.availability_set(16, path=other)
+    web.run(2)
+    web.approve()
+    web.run(passes)
+    web.old_requests.clear()
+    web.edit(migrateFrom=other)
+    web.run(15)
+    assert (web.old_requests, web.stalled) == ([], "ApprovalNeeded")
+
+
+@pytest.mark.parametrize("minutes", [0, 1, *one_in(2, range(4, 12))])
+def test_approval_covers_no_added_old_vms(minutes: int) -> None:
+    """If the owner adds many VMs to the old set at any time after an approval, none is switched off without another one."""
     web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
     web.least = 0
     web.run(2)
     web.approve()
-    web.until(lambda: len(web.old_on) <= 8)
-    web.run(1)
-    web.owner.send("PATCH", UNIFORM, {"sku": {"name": "Standard_D2s_v5", "capacity": 46}})
-    web.owner.settle()
+    web.run(minutes)
+    _grow_old_set(web, 46)
     on = web.old_on
     web.run(15)
+    assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
+    web.approve()
+    web.until(lambda: web.old_on < on)
+
+
+def test_added_old_vms_need_an_approval() -> None:
+    """A migration that has needed no approval waits for one if the old set grows by many VMs while one of its VMs is marked."""
+    web = MigratingFleet(8, update={"maxSurge": 1})
+    web.until(lambda: len(web.old_on) < 8 and " " not in web.tags[MIGRATION])
+    web.until(lambda: " " in web.tags[MIGRATION])
+    _grow_old_set(web, 46)
+    on = web.old_on
+    web.run(20)
     assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
 
 

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from controller.core.migration.record import key_of
+from controller.core.migration.state import is_on
+from controller.core.model import tag_values
 from controller.core.model.snapshots import parse_serials, read_member
-from controller.core.model.tags import APPROVED, SERIALS
+from controller.core.model.tags import APPROVED, MIGRATION, SERIALS
 from controller.core.protection import approval_tokens
 from controller.core.protection.limits import approval_token
 from providers.simulated.world.instances import all_shown
+from tests.harness.simulation.old_set import old_ref
 
 if TYPE_CHECKING:
     from controller.core.model.observed import Member
@@ -24,9 +28,30 @@ def tokens_for(region: SimulatedRegion, fleet: Fleet, *, every: bool = False) ->
     shown = all_shown(region.world.vms.members(fleet.ref), region.clock, region.scenario)
     members = [read_member(fleet.ref, instance) for instance in shown]
     count = _counter(region, fleet, members)
+    counts = [count + number for number in _old_set_numbers(region, fleet)]
+    return " ".join(
+        (approval_token(fleet), *(_tokens(fleet, one, members, every=every) for one in counts))
+    )
+
+
+def _tokens(fleet: Fleet, count: int, members: list[Member], *, every: bool) -> str:
     first = approval_tokens.deletion_token(fleet, count)
     others = approval_tokens.deletion_tokens(fleet, count, members) - {first} if every else ()
-    return " ".join((approval_token(fleet), first, *sorted(others)))
+    return " ".join((first, *sorted(others)))
+
+
+def _old_set_numbers(region: SimulatedRegion, fleet: Fleet) -> list[int]:
+    """Return what a migration adds to the counter. One that has no record yet may not be able to begin."""
+    if fleet.migration is None:
+        return [0]
+    scale_set = region.world.sets.get(fleet.ref.id.lower())
+    recorded = tag_values.joined(scale_set.tags if scale_set else {}, MIGRATION).split("/")
+    source = key_of(fleet.migration.source)
+    old = region.world.vms.members(old_ref(fleet.ref))
+    on = sum(map(is_on, all_shown(old, region.clock, region.scenario)))
+    if recorded[0] == source:
+        return [approval_tokens.old_set_number(source, max(on, int(recorded[1])))]
+    return [approval_tokens.old_set_number(source, on), 0]
 
 
 def _counter(region: SimulatedRegion, fleet: Fleet, members: list[Member]) -> int:
