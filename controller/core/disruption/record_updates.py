@@ -27,6 +27,7 @@ from controller.core.model import tag_values, tags
 from controller.core.model.disruptions import Stage
 from controller.core.model.reasons import REPAIRS, Blocked, Prevented, Reason
 from controller.core.protection.disruption_blockers import LASTING
+from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Action
 from providers.base import PowerState
 
@@ -294,11 +295,15 @@ def _put_aside(outcomes: Outcomes, member: Member, record: DisruptionRecord) -> 
     is_off = record.acted_at and member.instance.power_state is not PowerState.RUNNING
     is_taken_out = record.action is Action.DRAIN or (record.is_by_person and is_off)
     one = Candidate(member, Reason.ASKED, "its pool is no longer in the spec", record.action)
-    if is_taken_out or record.has_lasting_drain or not record.has_no_traffic:
+    context = outcomes.context
+    is_busy = record.is_in_progress(member.instance, context.now)
+    # An action that hangs is no progress, which would hide what keeps this VM.
+    started = record.acted_at or context.now
+    hangs = is_busy and context.now >= started + progress_deadline(context.fleet)
+    if is_taken_out or record.has_lasting_drain or hangs or not record.has_no_traffic:
         outcomes.disruption_records[member.name] = record
-    elif record.is_in_progress(member.instance, outcomes.context.now):
-        waits = actions.waits_after(outcomes.context, one, record)
-        outcomes.add(one, record, Stage.IN_PROGRESS, waits)
+    elif is_busy:
+        outcomes.add(one, record, Stage.IN_PROGRESS, actions.waits_after(context, one, record))
     else:
         outcomes.restore(one, replace(record, waits=record.acted_at is None), Stage.PENDING, None)
 

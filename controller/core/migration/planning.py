@@ -40,17 +40,18 @@ from controller.core.model.availability import Answer
 from controller.core.model.disruptions import MigrationProgress
 from controller.core.model.phrases import counted, some
 from controller.core.model.reasons import Blocked, Prevented
-from controller.core.model.tags import MIGRATION
+from controller.core.model.tags import MIGRATION, MIGRATION_ACCEPTED, TAG_LIMIT
 from controller.core.placement.network_preflight import backend_pools_in
 from controller.core.protection import suspension
 from controller.core.protection.approvals import is_scale_in_unapproved, needed_approval
+from controller.core.protection.requested_removal import old_vms
 from controller.core.rollout.failures import progress_deadline
 from controller.spec.values import Direction, Process
 from providers.base import Health, LockLevel, PowerState, ProvisioningState
 from providers.migration import OldVmAction
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from controller.core.context.plan_draft import PlanDraft
     from controller.core.context.planning_context import PlanningContext
@@ -106,17 +107,25 @@ def migrate(context: PlanningContext, draft: PlanDraft, *, acts: bool = True) ->
     kept = size_before(fleet, context.observed, size)
     wanted = tags_of(record) if record else {MIGRATION: with_kept(context.observed, kept)}
     is_writable = acts and (context.observed.exists or draft.steps)
-    changed = {
-        name: text
-        for name, text in wanted.items()
-        if is_writable and text != tag_values.read(context.observed, name)
-    }
+    changed = _changed_tags(context, wanted) if is_writable else {}
     draft.records |= changed
     is_moving = bool(changed) or any(one.reason in _PASSING for one in waits)
     draft.migration = _progress(
         replace(state, record=record), new, existing, waits, is_moving=is_moving
     )
     draft.notes += (draft.migration.message, *_other_pools(state), *_left_off(state))
+
+
+def _changed_tags(context: PlanningContext, wanted: Mapping[str, str]) -> dict[str, str]:
+    """Return the tags to write. The accepted numbers are left out if they have no room, or each pass would seem to make progress."""
+    found = context.observed.scale_set.tags if context.observed.scale_set else {}
+    has_room = MIGRATION_ACCEPTED in found or len(found) < TAG_LIMIT
+    return {
+        name: text
+        for name, text in wanted.items()
+        if text != tag_values.read(context.observed, name)
+        if has_room or name != MIGRATION_ACCEPTED
+    }
 
 
 def _left_behind(fleet: Fleet, record: Record | None) -> Iterator[str]:
@@ -302,19 +311,22 @@ def _accepted(
     context: PlanningContext, state: State, record: Record, work: _Work
 ) -> Accepted | None:
     """Return the numbers that are accepted after this pass. Only an approval allows more old VMs, or fewer new ones for them."""
-    direction = state.migration.direction
-    if direction is Direction.BACK or record.is_done:
+    if state.migration.direction is Direction.BACK or record.is_done:
         return None
     worth = min(record.old, record.worth or 0)
     wanted = min(worth, max(0, state.fleet.replicas - record.new))
     approval = needed_approval(context)
     is_approved = approval is not None and approval.given and approval.holds_scale_in
-    if is_approved and direction is Direction.FORWARD:
-        return Accepted(record.old, wanted)
+    # An approval that was asked for without the old VMs, as during a pause, does not cover them.
+    if is_approved and old_vms(context):
+        return Accepted(record.old, wanted, record.on)
     if record.accepted is None:
-        return Accepted(record.old, worth) if work.new else None
+        return Accepted(record.old, worth, record.on) if work.new else None
     # An edit that is reverted needs a new approval when it comes again.
-    return replace(record.accepted, new=max(record.accepted.new, min(wanted, record.accepted.old)))
+    new = max(record.accepted.new, min(wanted, record.accepted.old))
+    # An answer without VMs may be wrong.
+    on = min(record.accepted.on, record.on) if state.vms else record.accepted.on
+    return replace(record.accepted, new=new, on=on)
 
 
 def _next_record(state: State, record: Record, work: _Work, existing: int) -> Record:

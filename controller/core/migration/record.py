@@ -7,7 +7,7 @@ which keeps the value short. Until a migration can begin, a last entry such as `
 A VM has one entry, with the start of its drain. With hooks, another one before it has the time in their ``id``.
 
 ``evenkeel-migration-accepted`` is a tag of its own, because version 0.2.0 discards a record with an entry that it does not know.
-``3fa9c1d2/6/4`` says that six VMs of that old set may give way to four.
+``3fa9c1d2/6/4/5`` says that six VMs of that old set may give way to four, and that five of them are still on.
 """
 
 from __future__ import annotations
@@ -36,17 +36,21 @@ _NUMBER = "([0-9]{1,4})"
 _HEAD = re.compile(
     rf"([0-9a-f]{{8}})/{_NUMBER}/{_NUMBER}/{_NUMBER}/(p?)([du]?)(?:@({tag_values.TIME}))?(?:\+{_NUMBER})?"
 )
-_ACCEPTED = re.compile(rf"([0-9a-f]{{8}})/{_NUMBER}/{_NUMBER}")
+_ACCEPTED = re.compile(rf"([0-9a-f]{{8}})/{_NUMBER}/{_NUMBER}/{_NUMBER}")
 _KEPT = re.compile(rf"={_NUMBER}")
 _ENTRY = re.compile(rf"(!?)([0-9a-f]{{8}})(?:@({tag_values.TIME}))?")
 
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """That ``old`` VMs give way to ``new`` ones needs no approval any more: it has got one, or needed none when it began."""
+    """That ``old`` VMs give way to ``new`` ones needs no approval any more: it has got one, or needed none when it began.
+
+    ``on`` of them are still on. Any further ones were added or started later.
+    """
 
     old: int
     new: int
+    on: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,8 +91,9 @@ class Record:
         """Return as how many VMs of the fleet this many old ones count. Accepted ones count as those that they give way to."""
         if self.accepted is None:
             return vms
-        covered = min(vms, self.accepted.old)
-        return covered * self.accepted.new // max(1, self.accepted.old) + vms - covered
+        added = max(0, self.on - self.accepted.on)
+        covered = min(vms - added, self.accepted.old)
+        return covered * self.accepted.new // max(1, self.accepted.old) + added
 
 
 def most_marks(record: Record | None) -> int:
@@ -128,13 +133,17 @@ def read_record(observed: Observed, migration: Migration | None = None) -> Recor
 
 def _read_accepted(observed: Observed, source: str) -> Accepted | None:
     found = _ACCEPTED.fullmatch(tag_values.read(observed, MIGRATION_ACCEPTED))
-    return Accepted(int(found[2]), int(found[3])) if found and found[1] == source else None
+    return (
+        Accepted(int(found[2]), int(found[3]), int(found[4]))
+        if found and found[1] == source
+        else None
+    )
 
 
 def tags_of(record: Record) -> dict[str, str]:
     """Return the values of both tags. An empty one is removed."""
     accepted = record.accepted
-    numbers = f"{record.source}/{accepted.old}/{accepted.new}" if accepted else ""
+    numbers = f"{record.source}/{accepted.old}/{accepted.new}/{accepted.on}" if accepted else ""
     return {MIGRATION: format_record(record), MIGRATION_ACCEPTED: numbers}
 
 

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import most_replicas
 from controller.core.autoscale.replicas import basis_of
-from controller.core.migration.state import read_state
+from controller.core.migration.state import needs_old_set, read_state
 from controller.core.model.steps import Approval
 from controller.core.model.tags import APPROVED, FIRST_COUNT, SURPLUS, number_of, parse_time
 from controller.core.protection.limits import approval_token
@@ -99,7 +99,7 @@ class UsedApprovals:
 def read_approvals(fleet: Fleet, observed: Observed) -> UsedApprovals:
     """Return what the tokens of a fleet depend on beside its spec."""
     used = parse(approved_tag(observed).get(APPROVED))
-    migration = fleet.migration
+    migration = fleet.migration if needs_old_set(fleet, observed) else None
     record = read_state(fleet, migration, observed, 0).record if migration else None
     old_set = old_set_number(record.source, record.old) if record else 0
     return replace(used, members=observed.members, old_set=old_set)

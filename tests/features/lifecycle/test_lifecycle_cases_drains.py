@@ -18,6 +18,7 @@ from providers.errors import Forbidden, OutcomeUnknown, ProviderError, Transient
 from providers.middleware import Middleware
 from providers.operations import PowerOperation
 from providers.simulated.region_file import encode
+from providers.simulated.world.lifecycle import Phase
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -598,8 +599,7 @@ def test_removed_pool_keeps_a_returning_vm(action: Action) -> None:
     assert min(request.serving for request in web.sent("delete")) == 4
 
 
-def test_removed_pool_follows_its_restart() -> None:
-    """A VM whose pool is removed during its restart is still watched, so that it gets its traffic back as soon as it runs."""
+def _with_pool_removed_during_restart() -> RunningFleet:
     spec = pools(a=2, b=2)
     spec["pools"][1]["template"] = template(NEW)
     web = RunningFleet(**spec, drain={"timeoutMinutes": 2}, update=quick(maxUnavailable=1))
@@ -607,6 +607,22 @@ def test_removed_pool_follows_its_restart() -> None:
     web.until(lambda: web.sent("restart"))
     web.edit(**pools(a=2))
     web.run(1)
+    return web
+
+
+def test_hanging_restart_hides_no_hold() -> None:
+    """A held VM of a removed pool stalls its fleet also if Azure does not end its restart."""
+    web = _with_pool_removed_during_restart()
+    in_ten_hours = web.region.clock.elapsed + 36_000
+    web.region.world.begin(web.vms[vm(3)], Phase.RESTARTING, in_ten_hours)
+    web.hold(vm(3))
+    web.approve()
+    web.until(lambda: web.stalled == "Held", minutes=30)
+
+
+def test_removed_pool_follows_its_restart() -> None:
+    """A VM whose pool is removed during its restart is still watched, so that it gets its traffic back as soon as it runs."""
+    web = _with_pool_removed_during_restart()
     assert [(work.instance, work.stage) for work in web.plan.disruptions] == [(vm(3), "InProgress")]
     assert web.plan.next_pass_seconds == ACTING_SECONDS
     web.until(lambda: vm(3) in web.serving, minutes=4)

@@ -17,6 +17,7 @@ from controller.engine.observe.other_fleets import OtherFleets, SourcedFleet
 from controller.engine.reconciler import run_pass
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
+from providers.base import LockLevel
 from providers.simulated.provider import SimulatedProvider
 from tests.harness.migrating_fleet import AVAILABILITY_SET, UNIFORM, MigratingFleet
 from tests.harness.running_fleet import NEW, quick
@@ -271,6 +272,55 @@ def test_added_old_vms_need_an_approval() -> None:
     on = web.old_on
     web.run(20)
     assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
+
+
+def test_added_vms_replace_no_deallocated_ones() -> None:
+    """If the owner adds as many old VMs as an approved migration has switched off, these wait for another approval."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.run(2)
+    web.approve()
+    web.until(lambda: len(web.old_on) <= 4)
+    _grow_old_set(web, 32 - len(web.old_on))
+    web.run(20)
+    assert (len(web.old_on), web.stalled) == (16, "ApprovalNeeded")
+
+
+def test_approval_of_zero_covers_no_old_vms() -> None:
+    """The approval of `replicas: 0`, which switches no old VM off, does not allow that for two replicas later."""
+    web = MigratingFleet(30, update={"maxSurge": 3})
+    web.least = 0
+    web.until(lambda: len(web.vms) >= 12)
+    web.edit(replicas=0)
+    web.run(2)
+    web.approve()
+    web.until(lambda: not web.vms)
+    on = web.old_on
+    web.edit(replicas=2)
+    web.run(15)
+    assert (web.old_on, web.stalled) == (on, "ApprovalNeeded")
+
+
+def test_full_tags_hide_no_stall() -> None:
+    """An approved migration whose accepted numbers have no room among 50 tags is still stalled by a lock on the old set."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.run(2)
+    web.write_tags(web.tags | {f"x{number}": "1" for number in range(50 - len(web.tags))})
+    web.approve()
+    web.run(8)
+    web.region.add_lock(LockLevel.CAN_NOT_DELETE, UNIFORM)
+    web.until(lambda: web.stalled == "Locked", minutes=60)
+
+
+def test_complete_migration_changes_no_token() -> None:
+    """The approval to delete a fleet holds if the `migrateFrom` of its complete migration is removed in the same edit."""
+    web = MigratingFleet(12, update={"maxSurge": 6})
+    web.least = 0
+    web.converge()
+    web.edit(state="Absent", deletionPolicy="Delete")
+    web.run(1)
+    web.approve()
+    web.edit(migrateFrom=None)
+    web.until(lambda: not web.vms)
 
 
 def test_pause_keeps_the_approval() -> None:

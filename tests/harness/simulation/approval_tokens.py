@@ -41,7 +41,7 @@ def _tokens(fleet: Fleet, count: int, members: list[Member], *, every: bool) -> 
 
 
 def _old_set_numbers(region: SimulatedRegion, fleet: Fleet) -> list[int]:
-    """Return what a migration adds to the counter. One that has no record yet may not be able to begin."""
+    """Return what a migration adds to the counter. That is nothing before it can begin, and once it is complete."""
     if fleet.migration is None:
         return [0]
     scale_set = region.world.sets.get(fleet.ref.id.lower())
@@ -49,9 +49,8 @@ def _old_set_numbers(region: SimulatedRegion, fleet: Fleet) -> list[int]:
     source = key_of(fleet.migration.source)
     old = region.world.vms.members(old_ref(fleet.ref))
     on = sum(map(is_on, all_shown(old, region.clock, region.scenario)))
-    if recorded[0] == source:
-        return [approval_tokens.old_set_number(source, max(on, int(recorded[1])))]
-    return [approval_tokens.old_set_number(source, on), 0]
+    before = int(recorded[1]) if recorded[0] == source else 0
+    return [approval_tokens.old_set_number(source, max(on, before)), 0]
 
 
 def _counter(region: SimulatedRegion, fleet: Fleet, members: list[Member]) -> int:
