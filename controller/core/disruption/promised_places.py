@@ -602,7 +602,13 @@ def record_deletions(context: PlanningContext, draft: PlanDraft) -> None:
     """Store what the successors of deleted VMs depend on, for as long as they do, and report the moves that wait."""
     stored = read_vacated(context.observed)
     unsure = _pools_with_unproven_vms(context) if stored.had else set()
-    needed = {*_vacancies(context), *(key for key in stored.had if key[0] in unsure)}
+    # A deletion without an answer may still arrive, even if its VM is to stay by now.
+    unanswered = dict(context.memory.unanswered_deletes)
+    at_risk = _count(context, (vm for vm in context.by_phase.active if vm.name in unanswered))
+    needed = {
+        *_vacancies(context),
+        *(key for key in stored.had if key[0] in unsure or key in at_risk),
+    }
     had = Counter({key: stored.had[key] for key in needed})
     reasons = {member.name: draft.admitted[member.name].reason for member in draft.deleted}
     for member in draft.deleted:

@@ -103,6 +103,21 @@ def test_vacated_place_in_a_full_zone() -> None:
     assert web.images == {NEW: 6}
 
 
+def test_late_deletion_leaves_a_vacated_place() -> None:
+    """If a deletion without an answer arrives after its zone has refused the successor, the successor still waits for that zone."""
+    web = Web(update=quick(maxUnavailable=1, maxSurge=1))
+    web.edit(NEW)
+    first = web.one_pass().plan.disruptions
+    (marked,) = (work.instance for work in first if work.stage == "Marked")
+    zone = web.vms[marked].zone
+    web.fill(zone, minutes=60)
+    web.scenario(failures=(CallFault(Call.DELETE, CallFailure.OUTCOME_UNKNOWN),))
+    web.run(3)
+    web.region.delete_one(web.fleet.ref, marked)
+    web.converge(180)
+    assert (web.zones, web.images) == ({"1": 1, "2": 1, "3": 1}, {NEW: 3})
+
+
 def test_additional_vm_fills_no_vacated_place() -> None:
     """While a deleted VM has no successor, a restart gets no additional VM, which would stay in that place."""
     web = Web(replicas=6, update=quick(maxUnavailable=1, maxSurge=1))
