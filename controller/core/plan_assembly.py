@@ -26,6 +26,7 @@ from controller.core.model.steps import (
     SpreadReport,
     Tag,
 )
+from controller.core.model.tags import MIGRATION_ACCEPTED
 from controller.core.model.topology import FAULT_DOMAIN, ZONE
 from controller.core.placement import spread
 from controller.core.placement.spread import Layout
@@ -173,7 +174,8 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
     is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
     # The autoscaler deletes the VMs of an edit later, as it does for falling demand.
     accepts_edit = has_open_edit(context.fleet, context.observed) and not plan.awaits_approval
-    follows_edit = plan.requested_deletions or accepts_edit
+    replaces_old_vms = bool(draft.records.get(MIGRATION_ACCEPTED))
+    follows_edit = plan.requested_deletions or accepts_edit or replaces_old_vms
     # A frozen fleet records what no later pass could find out: the rollout behind a new VM, and what was made up for lost tags.
     must_record = plan.creates or rollout_notes.has_lost_tags(context.observed)
     is_passive = plan.is_managed_elsewhere or (context.fleet.is_frozen and not must_record)

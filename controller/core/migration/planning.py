@@ -324,9 +324,10 @@ def _accepted(
         return Accepted(record.old, worth, record.on) if work.new else None
     # An edit that is reverted needs a new approval when it comes again.
     new = max(record.accepted.new, min(wanted, record.accepted.old))
-    # An answer without VMs may be wrong.
-    on = min(record.accepted.on, record.on) if state.vms else record.accepted.on
-    return replace(record.accepted, new=new, on=on)
+    # Only the migration uses them up. Others may be started again, or are only missing from one answer.
+    finished = {name for name, step in work.marked.items() if step.is_finished}
+    switched_off = sum(vm.name in finished and not is_on(vm) for vm in state.vms)
+    return replace(record.accepted, new=new, on=max(0, record.accepted.on - switched_off))
 
 
 def _next_record(state: State, record: Record, work: _Work, existing: int) -> Record:

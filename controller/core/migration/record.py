@@ -7,7 +7,7 @@ which keeps the value short. Until a migration can begin, a last entry such as `
 A VM has one entry, with the start of its drain. With hooks, another one before it has the time in their ``id``.
 
 ``evenkeel-migration-accepted`` is a tag of its own, because version 0.2.0 discards a record with an entry that it does not know.
-``3fa9c1d2/6/4/5`` says that six VMs of that old set may give way to four, and that five of them are still on.
+``3fa9c1d2/6/4/5`` says that six VMs of that old set may give way to four, and that five of them have yet to.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _ENTRY = re.compile(rf"(!?)([0-9a-f]{{8}})(?:@({tag_values.TIME}))?")
 class Accepted:
     """That ``old`` VMs give way to ``new`` ones needs no approval any more: it has got one, or needed none when it began.
 
-    ``on`` of them are still on. Any further ones were added or started later.
+    The migration has yet to switch ``on`` of them off. Any further ones that are on were added, or started after that.
     """
 
     old: int

@@ -14,6 +14,7 @@ from controller.core.disruption.windows import next_slot
 from controller.core.migration.record import MAX_LEFT_OFF, Record, key_of, read_kept, read_record
 from controller.core.model.reasons import Blocked, Prevented
 from controller.core.model.tags import HOLD, MIGRATE_TO, parse_hold
+from controller.core.protection.limits import is_large_deletion
 from controller.spec.values import Direction
 from providers.base import Health, LockLevel, PowerState, ProvisioningState
 
@@ -165,9 +166,12 @@ def size_before(fleet: Fleet, observed: Observed, existing: int) -> int:
 
 
 def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
-    """Record what the old VMs are worth. If the spec had no replicas for them at first, that waits until it has."""
+    """Record what the old VMs are worth. It follows the spec while it is nothing, or so little that it awaits an approval."""
     is_untouched = record.on == record.old and not record.marks
-    is_open = record.worth == 0 and is_untouched and migration.direction is not Direction.BACK
+    is_large = is_large_deletion(record.old - (record.worth or 0), record.old + record.new)
+    has_begun = record.accepted or record.last_begun
+    may_be_wrong = record.worth == 0 or (is_large and not has_begun)
+    is_open = is_untouched and may_be_wrong and migration.direction is not Direction.BACK
     if record.worth is None or is_open:
         return replace(record, worth=max(0, fleet.count - record.new))
     return record

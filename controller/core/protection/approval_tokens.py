@@ -237,8 +237,8 @@ def is_given(fleet: Fleet, used: UsedApprovals, now: datetime) -> bool:
 
 def _goes_on(fleet: Fleet, used: UsedApprovals, cause: Cause) -> bool:
     """Whether the token that was used last is for this cause, this spec and the present old set."""
-    # The number of an adoption changes when one of its VMs goes. Beside an old set, that cannot be told from a change of that set.
-    if cause is Cause.ADOPTION and not used.old_set:
+    # Its number may have changed, as when an adopted VM has gone. Beside an old set, that cannot be told from a change of that set.
+    if not used.old_set:
         return _is_for(fleet, used.tokens[0], (cause,), _direction(fleet))
     # Using an approval raises the counter.
     return used.tokens[0] == deletion_token(fleet, used.number_for(fleet, cause) - 1, cause)

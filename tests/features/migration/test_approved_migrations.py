@@ -323,6 +323,72 @@ def test_complete_migration_changes_no_token() -> None:
     web.until(lambda: not web.vms)
 
 
+def test_beginning_and_edit_add_up() -> None:
+    """A migration from 20 VMs to 10 needs no approval, but an edit to 2 replicas just after it has begun does."""
+    web = MigratingFleet(20, replicas=10, update={"maxSurge": 1})
+    web.least = 0
+    web.until(lambda: " " in web.tags.get(MIGRATION, ""))
+    web.edit(replicas=2)
+    web.run(45)
+    assert (len(web.old_on), web.stalled) == (20, "ApprovalNeeded")
+
+
+def test_wrong_replicas_are_corrected() -> None:
+    """If `replicas` is corrected instead of approved, the migration keeps its surge and needs no approval."""
+    web = MigratingFleet(16, replicas=2, update={"maxSurge": 1})
+    web.run(2)
+    assert web.stalled == "ApprovalNeeded"
+    web.least = 16
+    web.edit(replicas=16)
+    web.converge()
+    assert (web.old_on, len(web.serving), web.highest) == (set(), 16, 17)
+
+
+def test_paused_migration_can_scale_out() -> None:
+    """Replicas that are added to a migration which needs no approval are created at once, also before any old VM is marked."""
+    web = MigratingFleet(6, migration="Paused")
+    web.run(2)
+    web.edit(replicas=10)
+    web.run(5)
+    assert (len(web.old_serving), len(web.serving)) == (6, 4)
+
+
+def test_restarted_old_vms_stay_approved() -> None:
+    """Old VMs that their owner deallocates and starts during a pause need no second approval."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.least = 0
+    web.run(2)
+    web.approve()
+    web.run(2)
+    web.edit(migration="Paused")
+    web.run(3)
+    numbers = [name.rpartition("_")[2] for name in web.old_on]
+    for operation in ("deallocate", "start"):
+        for number in numbers:
+            web.owner.send("POST", f"{UNIFORM}/virtualMachines/{number}/{operation}")
+        web.run(5)
+    web.edit(migration="Forward")
+    web.converge()
+    assert (web.old_on, len(web.serving)) == (set(), 4)
+
+
+def test_approval_outlasts_the_migration() -> None:
+    """An approved scale-in that holds delay until the migration is complete needs no second approval."""
+    web = MigratingFleet(16, update={"maxSurge": 4})
+    web.least = 0
+    web.until(lambda: len(web.vms) == 16)
+    held = list(web.vms)
+    web.hold(*held)
+    web.edit(replicas=4)
+    web.run(1)
+    web.approve()
+    web.until(lambda: web.plan.migration.state == "Complete")
+    web.run(2)
+    web.hold(*held, value=None)
+    web.converge()
+    assert len(web.vms) == 4
+
+
 def test_pause_keeps_the_approval() -> None:
     """An approved migration from 18 VMs to 6 continues after a pause."""
     web = MigratingFleet(18, replicas=6, update={"maxSurge": 1})
