@@ -319,7 +319,8 @@ def _accepted(
     is_approved = approval is not None and approval.given and approval.holds_scale_in
     # An approval that was asked for without the old VMs, as during a pause, does not cover them.
     if is_approved and old_vms(context):
-        return Accepted(record.old, wanted, record.on)
+        going = sum(key_of(vm.name) in record.marks and not is_on(vm) for vm in state.vms)
+        return Accepted(record.old, wanted, record.on + going)
     if record.accepted is None:
         return Accepted(record.old, worth, record.on) if work.new else None
     # An edit that is reverted needs a new approval when it comes again.

@@ -22,6 +22,7 @@ from controller.core.autoscale.counts import (
     with_counts,
 )
 from controller.core.disruption.disruption_records import records_by_name
+from controller.core.migration.record import read_record
 from controller.core.migration.share import old_vms_in_place
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.fleet_intent import is_deletion_requested
@@ -63,6 +64,7 @@ class ScaleInRecord:
 
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
     ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
+    ``with_old_vms``: ``before`` includes the old VMs of a migration.
     """
 
     before: int = 0
@@ -70,6 +72,7 @@ class ScaleInRecord:
     waiting: str = ""
     waiting_since: datetime | None = None
     with_scale_in: bool = False
+    with_old_vms: bool = False
 
     def before_now(self, now: datetime) -> int:
         """The number of VMs before the deletions of the latest period; 0 if there were none."""
@@ -78,11 +81,11 @@ class ScaleInRecord:
 
 
 def parse(value: str | None) -> ScaleInRecord:
-    """Parse ``before;since;waiting;waiting_since``, with ``;+`` for ``with_scale_in``. Invalid parts count as missing."""
+    """Parse ``before;since;waiting;waiting_since``, with ``;+`` and ``;m`` for the two flags. Invalid parts count as missing."""
     before, since, waiting, waiting_since, *flags = [*(value or "").split(";"), "", "", ""]
     number = int(before[:6]) if before.isascii() and before.isdigit() else 0
     return ScaleInRecord(
-        number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags
+        number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags, "m" in flags
     )
 
 
@@ -92,7 +95,8 @@ def format_record(record: ScaleInRecord) -> str:
         one.isoformat(timespec="seconds") if one else ""
         for one in (record.since, record.waiting_since)
     )
-    return f"{record.before};{since};{record.waiting};{waiting_since}" + ";+" * record.with_scale_in
+    flags = ";+" * record.with_scale_in + ";m" * record.with_old_vms
+    return f"{record.before};{since};{record.waiting};{waiting_since}{flags}"
 
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
@@ -118,7 +122,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet, observed)
     used = approval_tokens.read_approvals(fleet, observed)
-    record = parse(_tags(observed).get(SCALED_IN))
+    record = _read_scale_in(fleet, observed)
     is_old = (
         approval_tokens.is_still_awaited(fleet, record.waiting, used)
         and record.waiting_since is not None
@@ -150,7 +154,7 @@ def must_wait(
     """
     if not requested:
         return False
-    record = parse(_tags(observed).get(SCALED_IN))
+    record = _read_scale_in(fleet, observed)
     # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
     if approval_tokens.is_still_awaited(fleet, record.waiting, used, _OF_NUMBERS):
         return True
@@ -181,7 +185,7 @@ def new_tag_value(
 
     ``deleted`` VMs are to be deleted on request.
     """
-    found = parse(_tags(observed).get(SCALED_IN))
+    found = _read_scale_in(fleet, observed)
     waits = approval is not None and (approval.holds_scale_in or not deleted)
     if approval is not None and approval.given:
         new = ScaleInRecord()
@@ -193,11 +197,13 @@ def new_tag_value(
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
         new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
+        has_old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now))) > 0
+        new = replace(new, with_old_vms=new.with_old_vms or has_old)
     elif _is_wait_paused(fleet, observed, found):
         new = found
     else:
-        new = ScaleInRecord(found.before, found.since)
-    return format_record(new) if new != found else ""
+        new = ScaleInRecord(found.before, found.since, with_old_vms=found.with_old_vms)
+    return format_record(new) if new != parse(_tags(observed).get(SCALED_IN)) else ""
 
 
 def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
@@ -232,7 +238,7 @@ def _with_deletion(found: ScaleInRecord, members: int, now: datetime) -> ScaleIn
     is_unused = members >= before and now - (found.since or now) > _RENEWAL
     if not before or is_unused:
         return ScaleInRecord(members, now.replace(microsecond=0))
-    return ScaleInRecord(max(before, members), found.since)
+    return ScaleInRecord(max(before, members), found.since, with_old_vms=found.with_old_vms)
 
 
 def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
@@ -322,3 +328,15 @@ def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, i
 
 def _tags(observed: Observed) -> Mapping[str, str]:
     return observed.scale_set.tags if observed.scale_set else {}
+
+
+def _read_scale_in(fleet: Fleet, observed: Observed) -> ScaleInRecord:
+    """Return the record, without a number that includes old VMs once their migration stops: they no longer count, but are not gone."""
+    record, migration = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
+    if fleet.migration:
+        is_stopped = fleet.migration.direction is not Direction.FORWARD
+    else:
+        is_stopped = migration is not None and not migration.is_done
+    if record.with_old_vms and is_stopped:
+        return replace(record, before=0, since=None, with_old_vms=False)
+    return record

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from controller.core.autoscale.overrides import needed_consent
+from controller.core.migration.record import read_record
 from controller.core.model.autoscale import Override
 from controller.core.model.tags import MIGRATION
 from controller.core.plan import observe_context
@@ -344,13 +345,48 @@ def test_wrong_replicas_are_corrected() -> None:
     assert (web.old_on, len(web.serving), web.highest) == (set(), 16, 17)
 
 
-def test_paused_migration_can_scale_out() -> None:
-    """Replicas that are added to a migration which needs no approval are created at once, also before any old VM is marked."""
-    web = MigratingFleet(6, migration="Paused")
+@pytest.mark.parametrize(("old", "replicas"), [(6, 6), (16, 4)])
+def test_paused_migration_can_scale_out(old: int, replicas: int) -> None:
+    """Replicas that are added during a pause are created at once, also before any old VM is marked."""
+    web = MigratingFleet(old, replicas=replicas, migration="Paused")
     web.run(2)
-    web.edit(replicas=10)
+    web.edit(replicas=replicas + 4)
     web.run(5)
-    assert (len(web.old_serving), len(web.serving)) == (6, 4)
+    assert (len(web.old_serving), len(web.serving)) == (old, 4)
+
+
+def test_override_adds_vms_before_approval() -> None:
+    """An override adds its VMs at once to a migration that waits for an approval."""
+    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+    web.run(2)
+    ScalingFleet.scale(web, 8, 30)
+    web.run(4)
+    assert len(web.vms) == 5
+
+
+@pytest.mark.parametrize("old_on", [13, 0])
+def test_small_way_back_needs_no_approval(old_on: int) -> None:
+    """The way back from a migration of 14 VMs to 10 does not take the old VMs for deleted ones."""
+    web = MigratingFleet(14, replicas=10, update={"maxSurge": 4})
+    web.until(lambda: len(web.old_on) <= old_on)
+    web.edit(migration="Back")
+    web.converge()
+    assert (web.vms, len(web.old_serving), _has_asked(web)) == ({}, 14, False)
+
+
+def test_approval_amid_deallocations_covers_all() -> None:
+    """After an approval that comes while old VMs are being deallocated, none of the others counts as added."""
+    web = MigratingFleet(40, replicas=30, update={"maxSurge": 8})
+    web.least = 0
+    web.until(lambda: len(web.old_on) < 40)
+    web.edit(replicas=8)
+    web.one_pass()
+    web.approve()
+    web.one_pass()
+    web.edit(migration="Paused")
+    web.run(5)
+    record = read_record(web.preview().observed)
+    assert record.accepted.on == len(web.old_on)
 
 
 def test_restarted_old_vms_stay_approved() -> None:
