@@ -174,6 +174,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
     is_deleting = draft.deleted or context.by_phase.deleting or plan.draining_for_scale_in
     # The autoscaler deletes the VMs of an edit later, as it does for falling demand.
     accepts_edit = has_open_edit(context.fleet, context.observed) and not plan.awaits_approval
+    # The accepted numbers are written when a migration begins or is approved, and whenever it has switched an old VM off.
     replaces_old_vms = bool(draft.records.get(MIGRATION_ACCEPTED))
     follows_edit = plan.requested_deletions or accepts_edit or replaces_old_vms
     # A frozen fleet records what no later pass could find out: the rollout behind a new VM, and what was made up for lost tags.

@@ -62,7 +62,8 @@ class Record:
         old: Old VMs that were on at the beginning.
         new: VMs that the fleet had then.
         on: Old VMs that were on at the last observation.
-        worth: New VMs that take the place of all old ones. Raising ``replicas`` later does not change it. None: not recorded.
+        worth: New VMs that take the place of all old ones. None: not recorded.
+            Raising ``replicas`` later changes it only while it is 0 or awaits an approval.
         is_probed: Whether old VMs have reported their health.
         is_done: Whether all old VMs were off. The old set is then read only for ``migration: Back``.
         is_undone: Whether ``migration: Back`` has reached its end. The old VMs are then left to their owner.

@@ -1,7 +1,7 @@
 """The progress of a migration, what stops it, and how old VMs count against new ones.
 
 The old VMs at the beginning are worth as much as the VMs that the fleet lacked then. So ten small VMs can give way to four large
-ones, and the other way round. Replicas that are added later come on top: no old VM stands in for them.
+ones, and the other way round. Replicas that are added later come on top, unless they correct a number that awaits an approval.
 """
 
 from __future__ import annotations
@@ -169,6 +169,7 @@ def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
     """Record what the old VMs are worth. It follows the spec while it is nothing, or so little that it awaits an approval."""
     is_untouched = record.on == record.old and not record.marks
     is_large = is_large_deletion(record.old - (record.worth or 0), record.old + record.new)
+    # The way back ends what was accepted, but leaves the time of its last start.
     has_begun = record.accepted or record.last_begun
     # An override, or more replicas during a pause, is meant to add VMs at once.
     is_from_spec = migration.direction is Direction.FORWARD and fleet.count == fleet.replicas
