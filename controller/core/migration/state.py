@@ -171,12 +171,12 @@ def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
     is_large = is_large_deletion(record.old - (record.worth or 0), record.old + record.new)
     # The way back ends what was accepted, but leaves the time of its last start.
     has_begun = record.accepted or record.last_begun
-    # An override, or more replicas during a pause, is meant to add VMs at once.
-    is_from_spec = migration.direction is Direction.FORWARD and fleet.count == fleet.replicas
-    may_be_wrong = record.worth == 0 or (is_large and is_from_spec and not has_begun)
-    is_open = is_untouched and may_be_wrong and migration.direction is not Direction.BACK
-    if record.worth is None or is_open:
+    is_open = is_untouched and migration.direction is not Direction.BACK
+    if record.worth is None or (is_open and record.worth == 0):
         return replace(record, worth=max(0, fleet.count - record.new))
+    if is_open and is_large and not has_begun:
+        # An override is no correction: its VMs come on top.
+        return replace(record, worth=max(0, fleet.replicas - record.new))
     return record
 
 

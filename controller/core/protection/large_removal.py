@@ -9,6 +9,7 @@ process may continue: the number of VMs before the latest deletions, and whether
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta
@@ -22,8 +23,8 @@ from controller.core.autoscale.counts import (
     with_counts,
 )
 from controller.core.disruption.disruption_records import records_by_name
-from controller.core.migration.record import read_record
-from controller.core.migration.share import old_vms_in_place
+from controller.core.migration.record import key_of, read_record
+from controller.core.migration.share import old_vms_in_place, whole
 from controller.core.model.availability import LEAVING, classify
 from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.interventions import with_interventions
@@ -55,6 +56,7 @@ _RENEWAL = timedelta(minutes=5)
 _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
+_OLD_SET = re.compile("([0-9a-f]{8})/([0-9]{1,6})")
 _OF_NUMBERS = (approval_tokens.Cause.REQUESTED, approval_tokens.Cause.AUTOSCALE)
 
 
@@ -64,7 +66,7 @@ class ScaleInRecord:
 
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
     ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
-    ``with_old_vms``: ``before`` includes the old VMs of a migration.
+    ``with_old_vms`` is the number before the deletions together with the VMs of ``old_set``, the digest of a migration's source.
     """
 
     before: int = 0
@@ -72,21 +74,28 @@ class ScaleInRecord:
     waiting: str = ""
     waiting_since: datetime | None = None
     with_scale_in: bool = False
-    with_old_vms: bool = False
+    old_set: str = ""
+    with_old_vms: int = 0
 
-    def before_now(self, now: datetime) -> int:
-        """The number of VMs before the deletions of the latest period; 0 if there were none."""
-        is_recent = self.since is not None and now - self.since <= PERIOD
-        return self.before if is_recent else 0
+    def before_now(self, now: datetime, old_set: str = "") -> int:
+        """The number of VMs before the deletions of the latest period; 0 if there were none.
+
+        Old VMs count only for ``old_set``. Those of a migration that has stopped are missing from its size, but not gone.
+        """
+        if self.since is None or now - self.since > PERIOD:
+            return 0
+        return max(self.before, self.with_old_vms if old_set == self.old_set else 0)
 
 
 def parse(value: str | None) -> ScaleInRecord:
-    """Parse ``before;since;waiting;waiting_since``, with ``;+`` and ``;m`` for the two flags. Invalid parts count as missing."""
+    """Parse ``before;since;waiting;waiting_since``, then ``;+`` and ``;old_set/with_old_vms``. Invalid parts count as missing."""
     before, since, waiting, waiting_since, *flags = [*(value or "").split(";"), "", "", ""]
     number = int(before[:6]) if before.isascii() and before.isdigit() else 0
-    return ScaleInRecord(
-        number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags, "m" in flags
+    record = ScaleInRecord(
+        number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags
     )
+    old = next(filter(None, map(_OLD_SET.fullmatch, flags)), None)
+    return replace(record, old_set=old[1], with_old_vms=int(old[2])) if old else record
 
 
 def format_record(record: ScaleInRecord) -> str:
@@ -95,8 +104,9 @@ def format_record(record: ScaleInRecord) -> str:
         one.isoformat(timespec="seconds") if one else ""
         for one in (record.since, record.waiting_since)
     )
-    flags = ";+" * record.with_scale_in + ";m" * record.with_old_vms
-    return f"{record.before};{since};{record.waiting};{waiting_since}{flags}"
+    flag = ";+" if record.with_scale_in else ""
+    old = f";{record.old_set}/{record.with_old_vms}" if record.old_set else ""
+    return f"{record.before};{since};{record.waiting};{waiting_since}{flag}{old}"
 
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
@@ -122,7 +132,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet, observed)
     used = approval_tokens.read_approvals(fleet, observed)
-    record = _read_scale_in(fleet, observed)
+    record = parse(_tags(observed).get(SCALED_IN))
     is_old = (
         approval_tokens.is_still_awaited(fleet, record.waiting, used)
         and record.waiting_since is not None
@@ -130,13 +140,14 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     )
     if is_observe_only(fleet) or is_old or approval_tokens.is_given(fleet, used, now):
         return Removal(groups, members, 0)
-    before = max(members, record.before_now(now))
+    recorded = record.before_now(now, _old_set(fleet, observed))
+    before = max(members, recorded)
     outside, protected = _count_kept(fleet, observed, now)
     staying = outside + max(protected, left - _still_to_go(fleet, observed))
     # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
     additional = 0 if fleet.absent else _count_replaced(fleet, observed, now)
     places = members - min(max(0, members - left), additional)
-    return Removal(groups, before, max(0, max(places, record.before_now(now)) - staying))
+    return Removal(groups, before, max(0, max(places, recorded) - staying))
 
 
 def must_wait(
@@ -154,11 +165,12 @@ def must_wait(
     """
     if not requested:
         return False
-    record = _read_scale_in(fleet, observed)
+    record = parse(_tags(observed).get(SCALED_IN))
     # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
     if approval_tokens.is_still_awaited(fleet, record.waiting, used, _OF_NUMBERS):
         return True
-    members, recorded = _count(fleet, observed, now), record.before_now(now)
+    members = _count(fleet, observed, now)
+    recorded = record.before_now(now, _old_set(fleet, observed))
     before = max(members, recorded) + evicted
     # Successors, needed or not, would hide as many of the VMs that are gone.
     gone = (
@@ -185,7 +197,7 @@ def new_tag_value(
 
     ``deleted`` VMs are to be deleted on request.
     """
-    found = _read_scale_in(fleet, observed)
+    found = parse(_tags(observed).get(SCALED_IN))
     waits = approval is not None and (approval.holds_scale_in or not deleted)
     if approval is not None and approval.given:
         new = ScaleInRecord()
@@ -196,14 +208,14 @@ def new_tag_value(
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
         # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
         doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
-        new = _with_deletion(found, _count(fleet, observed, now) - len(doubled), now)
-        has_old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now))) > 0
-        new = replace(new, with_old_vms=new.with_old_vms or has_old)
+        members = _count(fleet, observed, now) - len(doubled)
+        old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now)))
+        new = _with_deletion(_without_waiting(found), members, old, _old_set(fleet, observed), now)
     elif _is_wait_paused(fleet, observed, found):
         new = found
     else:
-        new = ScaleInRecord(found.before, found.since, with_old_vms=found.with_old_vms)
-    return format_record(new) if new != parse(_tags(observed).get(SCALED_IN)) else ""
+        new = _without_waiting(found)
+    return format_record(new) if new != found else ""
 
 
 def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
@@ -232,13 +244,22 @@ def _with_waiting(found: ScaleInRecord, approval: Approval, now: datetime) -> Sc
     )
 
 
-def _with_deletion(found: ScaleInRecord, members: int, now: datetime) -> ScaleInRecord:
-    before = found.before_now(now)
+def _without_waiting(found: ScaleInRecord) -> ScaleInRecord:
+    return replace(found, waiting="", waiting_since=None, with_scale_in=False)
+
+
+def _with_deletion(
+    found: ScaleInRecord, members: int, old: int, old_set: str, now: datetime
+) -> ScaleInRecord:
+    """Record a deletion from ``members`` VMs, of which ``old`` are of ``old_set``."""
+    before = found.before_now(now, found.old_set)
     # An edit that was reverted must not shorten the period of the next one.
     is_unused = members >= before and now - (found.since or now) > _RENEWAL
     if not before or is_unused:
-        return ScaleInRecord(members, now.replace(microsecond=0))
-    return ScaleInRecord(max(before, members), found.since, with_old_vms=found.with_old_vms)
+        found = ScaleInRecord(since=now.replace(microsecond=0))
+    new = replace(found, before=max(found.before, members - old))
+    with_old_vms = max(found.before_now(now, old_set), members)
+    return replace(new, old_set=old_set, with_old_vms=with_old_vms) if old else new
 
 
 def _is_large_in_a_group(own: Removal, others: Iterable[Removal]) -> bool:
@@ -330,13 +351,12 @@ def _tags(observed: Observed) -> Mapping[str, str]:
     return observed.scale_set.tags if observed.scale_set else {}
 
 
-def _read_scale_in(fleet: Fleet, observed: Observed) -> ScaleInRecord:
-    """Return the record, without a number that includes old VMs once their migration stops: they no longer count, but are not gone."""
-    record, migration = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
-    if fleet.migration:
-        is_stopped = fleet.migration.direction is not Direction.FORWARD
-    else:
-        is_stopped = migration is not None and not migration.is_done
-    if record.with_old_vms and is_stopped:
-        return replace(record, before=0, since=None, with_old_vms=False)
-    return record
+def _old_set(fleet: Fleet, observed: Observed) -> str:
+    """Return the digest of the old set whose VMs go or have gone; empty if they stay or return."""
+    migration = fleet.migration
+    direction = migration.direction if migration else None
+    record = read_record(observed, migration)
+    if record and record.is_done and direction is not Direction.BACK:
+        return record.source
+    goes_on = direction is Direction.FORWARD and not fleet.absent and whole(fleet).count
+    return key_of(migration.source) if migration and goes_on else ""

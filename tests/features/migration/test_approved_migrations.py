@@ -324,14 +324,61 @@ def test_complete_migration_changes_no_token() -> None:
     web.until(lambda: not web.vms)
 
 
-def test_beginning_and_edit_add_up() -> None:
-    """A migration from 20 VMs to 10 needs no approval, but an edit to 2 replicas just after it has begun does."""
-    web = MigratingFleet(20, replicas=10, update={"maxSurge": 1})
+def _just_begun(old: int, replicas: int, surge: int = 1) -> MigratingFleet:
+    """A migration that has marked its first old VM."""
+    web = MigratingFleet(old, replicas=replicas, update={"maxSurge": surge})
     web.least = 0
     web.until(lambda: " " in web.tags.get(MIGRATION, ""))
-    web.edit(replicas=2)
+    return web
+
+
+@pytest.mark.parametrize("with_pause", [False, True])
+def test_beginning_and_edit_add_up(with_pause: bool) -> None:
+    """A migration from 20 VMs to 10 needs no approval, but an edit to 2 replicas just after it has begun does, even after a pause."""
+    web = _just_begun(20, 10)
+    if with_pause:
+        web.edit(migration="Paused")
+        web.one_pass()
+    web.edit(migration="Forward", replicas=2)
     web.run(45)
     assert (len(web.old_on), web.stalled) == (20, "ApprovalNeeded")
+
+
+@pytest.mark.parametrize("stop", [{}, {"migration": "Paused"}, {"migrateFrom": None}], ids=str)
+def test_deletions_amid_migration_add_up(stop: dict[str, str | None]) -> None:
+    """Edits that delete 7 and then 10 of 22 new VMs within minutes need an approval, also if the second stops the migration."""
+    web = MigratingFleet(24, update={"maxSurge": 2})
+    web.least = 0
+    web.until(lambda: len(web.vms) == 22)
+    hold = {"evenkeel-migrate-to": "web-rg/web", "evenkeel-hold": "owner=ops;reason=x"}
+    web.owner.send("PATCH", web.source, {"tags": hold})
+    web.run(40)
+    web.edit(replicas=15)
+    web.until(lambda: len(web.vms) == 15, 20)
+    web.edit(replicas=5, **stop)
+    web.run(10)
+    assert (len(web.vms), web.stalled) == (15, "ApprovalNeeded")
+
+
+@pytest.mark.parametrize(
+    "edit", [{"state": "Absent", "deletionPolicy": "Delete"}, {"replicas": 0}], ids=str
+)
+def test_giving_up_deletes_only_new_vms(edit: dict[str, object]) -> None:
+    """Deleting the four new VMs of a migration that has just begun needs no approval: the old ones stay."""
+    web = _just_begun(14, 10, surge=4)
+    web.edit(**edit)
+    web.run(10)
+    assert (len(web.old_on), _has_asked(web)) == (14, False)
+
+
+def test_former_old_set_is_not_gone() -> None:
+    """After `migrateFrom` is corrected to a smaller set, the VMs of the first one do not count as deleted."""
+    web = _just_begun(20, 12)
+    other = AVAILABILITY_SET.replace("legacy", "second")
+    web.owner.availability_set(6, path=other)
+    web.edit(migrateFrom=other, replicas=5)
+    web.run(10)
+    assert not _has_asked(web)
 
 
 def test_wrong_replicas_are_corrected() -> None:
@@ -345,23 +392,36 @@ def test_wrong_replicas_are_corrected() -> None:
     assert (web.old_on, len(web.serving), web.highest) == (set(), 16, 17)
 
 
-@pytest.mark.parametrize(("old", "replicas"), [(6, 6), (16, 4)])
-def test_paused_migration_can_scale_out(old: int, replicas: int) -> None:
-    """Replicas that are added during a pause are created at once, also before any old VM is marked."""
-    web = MigratingFleet(old, replicas=replicas, migration="Paused")
+def test_wrong_replicas_are_corrected_while_paused() -> None:
+    """If a waiting migration is paused to correct `replicas`, it keeps its surge and needs no approval afterwards."""
+    web = MigratingFleet(16, replicas=2, update={"maxSurge": 1})
     web.run(2)
-    web.edit(replicas=replicas + 4)
+    web.edit(migration="Paused")
+    web.run(2)
+    web.edit(replicas=16)
     web.run(5)
-    assert (len(web.old_serving), len(web.serving)) == (old, 4)
+    web.edit(migration="Forward")
+    web.run(10)
+    assert (web.stalled, web.highest) == (None, 17)
 
 
-def test_override_adds_vms_before_approval() -> None:
-    """An override adds its VMs at once to a migration that waits for an approval."""
-    web = MigratingFleet(16, replicas=4, update={"maxSurge": 1})
+def test_paused_migration_can_scale_out() -> None:
+    """Replicas that are added during a pause are created at once, also before any old VM is marked."""
+    web = MigratingFleet(6, migration="Paused")
+    web.run(2)
+    web.edit(replicas=10)
+    web.run(5)
+    assert (len(web.old_serving), len(web.serving)) == (6, 4)
+
+
+@pytest.mark.parametrize(("direction", "surge"), [("Forward", 1), ("Paused", 0)])
+def test_override_adds_vms_before_approval(direction: str, surge: int) -> None:
+    """An override adds its VMs at once to a migration that needs an approval."""
+    web = MigratingFleet(16, replicas=4, migration=direction, update={"maxSurge": 1})
     web.run(2)
     ScalingFleet.scale(web, 8, 30)
     web.run(4)
-    assert len(web.vms) == 5
+    assert len(web.vms) == 4 + surge
 
 
 @pytest.mark.parametrize("old_on", [13, 0])
