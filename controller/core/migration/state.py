@@ -172,11 +172,11 @@ def _with_worth(fleet: Fleet, migration: Migration, record: Record) -> Record:
     # The way back ends what was accepted, but leaves the time of its last start.
     has_begun = record.accepted or record.last_begun
     is_open = is_untouched and migration.direction is not Direction.BACK
-    if record.worth is None or (is_open and record.worth == 0):
-        return replace(record, worth=max(0, fleet.count - record.new))
-    if is_open and is_large and not has_begun:
+    if record.worth is not None and is_open and is_large and not has_begun:
         # An override is no correction: its VMs come on top.
         return replace(record, worth=max(0, fleet.replicas - record.new))
+    if record.worth is None or (is_open and record.worth == 0):
+        return replace(record, worth=max(0, fleet.count - record.new))
     return record
 
 

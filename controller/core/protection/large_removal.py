@@ -132,7 +132,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     fleet = with_counts(with_interventions(fleet, observed.scale_set), observed)
     members, left = _count(fleet, observed, now), _left(fleet, observed)
     used = approval_tokens.read_approvals(fleet, observed)
-    record = parse(_tags(observed).get(SCALED_IN))
+    record = _read_scale_in(fleet, observed)
     is_old = (
         approval_tokens.is_still_awaited(fleet, record.waiting, used)
         and record.waiting_since is not None
@@ -165,7 +165,7 @@ def must_wait(
     """
     if not requested:
         return False
-    record = parse(_tags(observed).get(SCALED_IN))
+    record = _read_scale_in(fleet, observed)
     # Approvals of other fleets and the loss of VMs make the sums smaller. That must not release this one.
     if approval_tokens.is_still_awaited(fleet, record.waiting, used, _OF_NUMBERS):
         return True
@@ -197,7 +197,7 @@ def new_tag_value(
 
     ``deleted`` VMs are to be deleted on request.
     """
-    found = parse(_tags(observed).get(SCALED_IN))
+    found = _read_scale_in(fleet, observed)
     waits = approval is not None and (approval.holds_scale_in or not deleted)
     if approval is not None and approval.given:
         new = ScaleInRecord()
@@ -215,7 +215,7 @@ def new_tag_value(
         new = found
     else:
         new = _without_waiting(found)
-    return format_record(new) if new != found else ""
+    return format_record(new) if new != parse(_tags(observed).get(SCALED_IN)) else ""
 
 
 def _as_recorded(fleet: Fleet, observed: Observed, approval: Approval) -> Approval:
@@ -349,6 +349,16 @@ def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, i
 
 def _tags(observed: Observed) -> Mapping[str, str]:
     return observed.scale_set.tags if observed.scale_set else {}
+
+
+def _read_scale_in(fleet: Fleet, observed: Observed) -> ScaleInRecord:
+    """Return the record. The old VMs of a complete migration are gone for good once the spec names another set."""
+    record, last = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
+    is_complete = last is not None and last.is_done and last.source == record.old_set
+    if is_complete and fleet.migration and key_of(fleet.migration.source) != record.old_set:
+        before = max(record.before, record.with_old_vms)
+        return replace(record, before=before, old_set="", with_old_vms=0)
+    return record
 
 
 def _old_set(fleet: Fleet, observed: Observed) -> str:

@@ -13,7 +13,7 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
-from controller.core.model.reasons import Reason
+from controller.core.model.reasons import PLANNED_RESTARTS
 from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.limits import is_observe_only
 
@@ -49,7 +49,8 @@ def unused_successors(context: PlanningContext) -> int:
     """Count the surplus VMs that were created for others which are no longer marked. No edit has made them surplus."""
     surplus = context.surplus()
     active = context.by_phase.active if surplus else ()
-    replaced = {vm.instance.tags.get(REPLACES) for vm in active} - context.disruption_records.keys()
+    replaced = {vm.instance.tags.get(REPLACES) for vm in active}
+    replaced -= _needing_another(context) | context.marked_for_scale_in
     kept = Counter(context.pools[vm.name].name for vm in active if vm.name in replaced)
     return (kept & surplus & (_existing(context) - _left(context))).total()
 
@@ -123,7 +124,13 @@ def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
     # Giving up a zone is an edit: it deletes the VMs there, with their disks.
     excluded = context.fleet.placement.excluded
     given_up = {vm.name for vm in members if vm.instance.zone in excluded}
-    # The mark of a scale-in asks for no successor.
-    records = context.disruption_records.items()
-    marked = {name for name, record in records if record.reason is not Reason.SCALE_IN}
-    return (replaced & marked) | (substituted - given_up)
+    return (replaced & _needing_another(context)) | (substituted - given_up)
+
+
+def _needing_another(context: PlanningContext) -> set[str]:
+    """Return the VMs whose marks ask for an additional VM. Those of a scale-in, and of a person's stop or restart, do not."""
+    return {
+        name
+        for name, record in context.disruption_records.items()
+        if record.asks_for_successor or record.reason in PLANNED_RESTARTS
+    }

@@ -10,7 +10,7 @@ from providers.base import Health
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
-from tests.harness.running_fleet import NEW, RunningFleet, quick, vm
+from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
 
@@ -139,3 +139,34 @@ def test_restarted_voter_gets_time_to_start(*, comes_back: bool) -> None:
         set_health(web, vm(5), Health.HEALTHY)
     web.run(15)
     assert web.names("delete") == ([] if comes_back else [vm(5)])
+
+
+def _stopped_beside_successor(**sizes: int) -> RunningFleet:
+    """A person has cancelled the replacement of a VM of pool b, stopped it instead, and raised `replicas` to keep both VMs."""
+    web = RunningFleet(**pools(**sizes), update=quick(maxSurge=1), drain={"timeoutMinutes": 5})
+    web.ceiling, web.missing = lambda: 99, 1
+    name = next(name for name, one in web.vms.items() if one.tags["evenkeel-pool"] == "b")
+    web.ask(name)
+    web.until(lambda: web.sent("create"))
+    web.withdraw(name)
+    web.ask(name, action=Action.STOP)
+    web.edit(**pools(**sizes | {"b": sizes["b"] + 1}))
+    web.run(40)
+    web.forget()
+    return web
+
+
+def test_stopped_vm_makes_no_edit_small() -> None:
+    """An edit from 13 VMs to 2 needs an approval, also if a person has stopped one that once had a successor."""
+    web = _stopped_beside_successor(b=12)
+    web.edit(**pools(b=2))
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (13, "ApprovalNeeded")
+
+
+def test_stopped_vm_waits_with_removed_pool() -> None:
+    """While an edit from 18 VMs to 3 waits, a rollout does not delete the former successor of a stopped VM as its surplus."""
+    web = _stopped_beside_successor(a=14, b=3)
+    web.edit(**pools(NEW, b=3))
+    web.run(60)
+    assert len(web.vms) >= 18

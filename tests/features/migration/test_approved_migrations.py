@@ -381,6 +381,34 @@ def test_former_old_set_is_not_gone() -> None:
     assert not _has_asked(web)
 
 
+def test_complete_migration_adds_up_with_next() -> None:
+    """The old VMs of a complete migration count as gone, also if `migrateFrom` then names the next set."""
+    web = MigratingFleet(20, replicas=10, update={"maxSurge": 10})
+    web.least = 0
+    other = AVAILABILITY_SET.replace("legacy", "second")
+    web.owner.availability_set(2, path=other)
+    web.converge(20)
+    web.edit(migrateFrom=other, replicas=2)
+    web.run(5)
+    assert (len(web.vms), web.stalled) == (10, "ApprovalNeeded")
+
+
+@pytest.mark.parametrize(("own", "direction"), [(0, "Forward"), (4, "Paused")])
+def test_record_is_steady_under_override(own: int, direction: str) -> None:
+    """An override of an unapproved migration without new replicas does not make each pass write the record."""
+    web = MigratingFleet(20, replicas=own, migrateFrom=None, update={"maxSurge": 1})
+    web.least = 0
+    web.run(10)
+    web.edit(migrateFrom=web.source, migration="Paused")
+    web.run(2)
+    ScalingFleet.scale(web, own + 4, 120)
+    web.edit(migration=direction)
+    web.run(15)
+    record = web.tags[MIGRATION]
+    web.one_pass()
+    assert web.tags[MIGRATION] == record
+
+
 def test_wrong_replicas_are_corrected() -> None:
     """If `replicas` is corrected instead of approved, the migration keeps its surge and needs no approval."""
     web = MigratingFleet(16, replicas=2, update={"maxSurge": 1})
