@@ -88,7 +88,6 @@ SCALE_IN_RULES = (
     idle_workers.scale_in_rule,
     quarantine_rules.scale_in_rule,
     restarting.scale_in_rule,
-    restarting.rule_for_starting,
 )
 """How features keep VMs in a scale-in. The plan reports the first that objects."""
 

@@ -107,10 +107,15 @@ def of_members(context: PlanningContext) -> dict[str, Availability]:
 
 def is_ordinary_start(context: PlanningContext, member: Member) -> bool:
     """Whether a VM is starting within the progress deadline after its creation or restart."""
-    deadline = progress_deadline(context.fleet)
-    starts = _starts(context, member, context.availability[member.name].source)
-    is_in_time = any(context.now < start + deadline for start in starts)
-    return is_in_time and context.availability[member.name].is_starting
+    return start_deadline(context, member) is not None
+
+
+def start_deadline(context: PlanningContext, member: Member) -> datetime | None:
+    """Return when the ordinary start of a VM has to end; None if it is not starting, or is late."""
+    found = context.availability[member.name]
+    starts = _starts(context, member, found.source) if found.is_starting else ()
+    deadline = max(starts) + progress_deadline(context.fleet) if starts else None
+    return deadline if deadline and context.now < deadline else None
 
 
 def first_boot_ends(context: PlanningContext, pool: Pool, member: Member) -> datetime | None:

@@ -13,15 +13,17 @@ from controller.core.context.planning_context import once_per_context
 from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
-from controller.core.model.reasons import PLANNED_RESTARTS
-from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
+from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Reason
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR, created_from
 from controller.core.protection.limits import is_observe_only
+from controller.spec.values import Action
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
+    from controller.spec.values import Pool
 
 
 @once_per_context
@@ -127,10 +129,25 @@ def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
     return (replaced & _needing_another(context)) | (substituted - given_up)
 
 
+@once_per_context
 def _needing_another(context: PlanningContext) -> set[str]:
-    """Return the VMs whose marks ask for an additional VM. Those of a scale-in, and of a person's stop or restart, do not."""
-    return {
-        name
-        for name, record in context.disruption_records.items()
-        if record.asks_for_successor or record.reason in PLANNED_RESTARTS
-    }
+    """Return the VMs whose marks ask for an additional VM, now or in their turn.
+
+    A person's restart asks for none, but it only interrupts a rollout that has already created one.
+    """
+    active = context.by_phase.active if context.disruption_records else ()
+    outdated = {vm.name for vm in active if not _matches(context.pools[vm.name], vm)}
+    updated = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in outdated}
+    found = set[str]()
+    for name, record in context.disruption_records.items():
+        is_replaced = record.action is Action.REPLACE and record.reason in REPLACEMENTS
+        is_passing = record.reason is not Reason.SCALE_IN and not record.is_by_person
+        is_interrupted = is_passing and name in outdated and name in updated
+        if is_replaced or is_interrupted or record.reason in PLANNED_RESTARTS:
+            found.add(name)
+    return found
+
+
+def _matches(pool: Pool, member: Member) -> bool:
+    sizes = {one.name.lower() for one in pool.sizes}
+    return member.instance.size.lower() in sizes and created_from(pool.template, member.fingerprint)

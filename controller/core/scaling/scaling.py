@@ -16,6 +16,7 @@ from controller.core.gate import kept_promises, rules
 from controller.core.gate.gate import Gate, ScaleInTrial
 from controller.core.gate.ledger import ledger_for_removed_pools, ledger_for_scale_in
 from controller.core.gate.proposal import Kind, Proposal
+from controller.core.lifecycle.availability import start_deadline
 from controller.core.model.availability import Answer, Phase, classify
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.topology import for_scale_in
@@ -454,6 +455,12 @@ def _choose_victims(current: _Round, pool: Pool, units: int) -> PoolChange:
         ranks=current.ranks,
         drained=context.marked_for_scale_in,
         to_drain={name for name, one in context.disruption_records.items() if one.is_drain_wanted},
+        starting={
+            vm.name: deadline
+            for vm in members
+            if vm.name not in context.disruption_records
+            and (deadline := start_deadline(context, vm))
+        },
         restarted={
             vm.name: vm for vm in context.members_of(pool, kept_promises.being_restarted(context))
         },

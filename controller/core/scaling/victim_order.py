@@ -76,6 +76,7 @@ class VictimSelection:
         restarted: VMs that are not among the members, because a substitute stands in during their restart.
         doubles: Members that were created for a place which another one has.
         to_drain: VMs that a person wants drained.
+        starting: VMs that are expected to serve soon, each with the deadline for that.
         ranks: The ranks found so far, by VM name.
     """
 
@@ -91,6 +92,7 @@ class VictimSelection:
     restarted: Mapping[str, Member] = field(default_factory=dict)
     doubles: Collection[str] = field(default=(), kw_only=True)
     to_drain: Collection[str] = field(default=(), kw_only=True)
+    starting: Mapping[str, datetime] = field(default_factory=dict, kw_only=True)
     ranks: dict[str, VictimRank] = field(default_factory=dict, compare=False, repr=False)
 
     @property

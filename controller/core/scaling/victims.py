@@ -5,13 +5,14 @@ domain the criteria are: the priority with too many VMs, the quality, a lower de
 CapacitySpread, one that is further above its share), the age, and the name.
 
 VMs that availability or the majority of a quorum needs are found while choosing: they are removed from the candidates,
-and the choice is made again. So VMs that do not serve are deleted instead, whatever the order is.
+and the choice is made again. So VMs that do not serve are deleted instead, whatever the order is, except starting
+ones that the spread needs.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import TYPE_CHECKING, Protocol
 
@@ -25,6 +26,7 @@ from controller.core.scaling import size_shares
 from controller.core.scaling.victim_order import (
     Tier,
     VictimSelection,
+    is_current,
     is_named,
     most_deleted,
     preference_of,
@@ -89,6 +91,7 @@ def choose(
         if not blockers.may_delete(one.name)
     }
     most = _not_awaited(selection, units, kept)
+    kept |= _needed_for_spread(selection, units, kept)
     candidates = [one for one in selection.members if one.name not in kept]
     # The usual case while new VMs are awaited: none may be deleted.
     if all(_first_blocker(guards, one) for one in candidates):
@@ -174,12 +177,40 @@ def _not_awaited(
 
     That takes minutes, and another VM that is deleted in place of such a victim could leave the spread uneven for good.
     """
-    lasting = {name: one for name, one in kept.items() if one.reason is not Prevented.OPEN_SERIAL}
-    if len(lasting) == len(kept):
+    if not any(one.reason is Prevented.OPEN_SERIAL for one in kept.values()):
         return units
+    return sum(one.name not in kept for one in _best_victims(selection, units, kept))
+
+
+def _needed_for_spread(
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
+) -> dict[str, DeletionBlocker]:
+    """Return the starting VMs that stay even if they go first among equals. Once they serve, the floor lets others go."""
+    starting = {
+        vm.name
+        for vm in selection.members
+        if vm.name in selection.starting and vm.name not in kept
+        if preference_of(selection, vm).tier == Tier.SPREAD and is_current(selection, vm)
+    }
+    if not starting:
+        return {}
+    preferring = replace(selection, to_drain={*selection.to_drain, *starting}, ranks={})
+    needed = starting - {vm.name for vm in _best_victims(preferring, units, kept)}
+    words = "the scale-in chooses when it has started"
+    return {
+        name: DeletionBlocker(Prevented.IN_PROGRESS, words, selection.starting[name])
+        for name in sorted(needed)
+    }
+
+
+def _best_victims(
+    selection: VictimSelection, units: int, kept: Mapping[str, DeletionBlocker]
+) -> list[Member]:
+    """Return the victims if no guard kept any VM, and no creation could still arrive."""
+    lasting = {name: one for name, one in kept.items() if one.reason is not Prevented.OPEN_SERIAL}
     members = [one for one in selection.members if one.name not in lasting]
     rows, cells = _rows_and_cells(selection, members, _deletions_left(selection, units, lasting))
-    return sum(one.name not in kept for one in _first_in(rows, cells))
+    return _first_in(rows, cells)
 
 
 def _check(

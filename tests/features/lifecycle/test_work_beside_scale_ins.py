@@ -170,3 +170,33 @@ def test_stopped_vm_waits_with_removed_pool() -> None:
     web.edit(**pools(NEW, b=3))
     web.run(60)
     assert len(web.vms) >= 18
+
+
+def _with_large_surge() -> RunningFleet:
+    web = RunningFleet(replicas=12, update=quick(0, maxSurge=12, progressDeadlineMinutes=15))
+    web.scenario(startup=300)
+    web.missing = 1
+    return web
+
+
+def test_repeated_replacement_needs_no_approval() -> None:
+    """If twelve replacements are cancelled and requested again while the successors start, nothing waits for an approval."""
+    web = _with_large_surge()
+    names = list(web.vms)
+    web.ask(*names)
+    web.until(lambda: web.sent("install"))
+    web.withdraw(*names)
+    web.ask(*names)
+    web.run(40)
+    assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
+
+
+def test_restart_in_rollout_needs_no_approval() -> None:
+    """If a person restarts the old VMs of a rollout while their successors start, nothing waits for an approval."""
+    web = _with_large_surge()
+    names = set(web.vms)
+    web.edit(NEW)
+    web.until(lambda: len(web.vms) > 20)
+    web.ask(*names & web.vms.keys(), action=Action.RESTART)
+    web.run(60)
+    assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
