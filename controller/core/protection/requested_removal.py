@@ -14,7 +14,7 @@ from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Reason
-from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR, created_from
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.limits import is_observe_only
 from controller.spec.values import Action
 
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-    from controller.spec.values import Pool
 
 
 @once_per_context
@@ -133,21 +132,15 @@ def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
 def _needing_another(context: PlanningContext) -> set[str]:
     """Return the VMs whose marks ask for an additional VM, now or in their turn.
 
-    A person's restart asks for none, but it only interrupts a rollout that has already created one.
+    A person's restart asks for none, but may only interrupt a replacement. That is over if the successor is marked itself.
     """
-    active = context.by_phase.active if context.disruption_records else ()
-    outdated = {vm.name for vm in active if not _matches(context.pools[vm.name], vm)}
-    updated = {vm.instance.tags.get(REPLACES) for vm in active if vm.name not in outdated}
-    found = set[str]()
-    for name, record in context.disruption_records.items():
+    records, found = context.disruption_records, set[str]()
+    unmarked = (vm for vm in context.by_phase.active if vm.name not in records)
+    with_successor = {vm.instance.tags.get(REPLACES) for vm in unmarked}
+    for name, record in records.items():
         is_replaced = record.action is Action.REPLACE and record.reason in REPLACEMENTS
         is_passing = record.reason is not Reason.SCALE_IN and not record.is_by_person
-        is_interrupted = is_passing and name in outdated and name in updated
+        is_interrupted = is_passing and name in with_successor
         if is_replaced or is_interrupted or record.reason in PLANNED_RESTARTS:
             found.add(name)
     return found
-
-
-def _matches(pool: Pool, member: Member) -> bool:
-    sizes = {one.name.lower() for one in pool.sizes}
-    return member.instance.size.lower() in sizes and created_from(pool.template, member.fingerprint)

@@ -169,13 +169,22 @@ def _delete_victims(gate: Gate, changes: Iterable[PoolChange]) -> None:
 def scale(context: PlanningContext, active: Sequence[Member]) -> tuple[PoolChange, ...]:
     """Plan the changes of all pools, in the order of the spec."""
     changes = _plan(context, active)
-    blocked = _blocked(changes)
+    blocked = [*_blocked(changes), *_behind_starts(changes)]
     early: set[str] = set()
     # While there is room for some new VMs, old ones can wait until these serve.
     missing = early_deletion.may_be_missing(context, active, blocked)
     if missing and not _created(changes):
         changes, early = _delete_early(context, active, changes, missing)
     return tuple(_explained(change, early) for change in changes)
+
+
+def _behind_starts(changes: Iterable[PoolChange]) -> Iterable[Blocked]:
+    """Yield the starting VMs that only the floor keeps. ``blocked`` names an awaited one in their place."""
+    for change in changes:
+        if change.chosen and any(one.reason is Prevented.IN_PROGRESS for one in change.blocked):
+            for name, one in change.chosen.kept.items():
+                if name in change.chosen.selection.starting:
+                    yield Blocked(one.reason, one.detail, name, one.until)
 
 
 def _delete_early(

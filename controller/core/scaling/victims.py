@@ -24,6 +24,7 @@ from controller.core.protection.deletion_blockers import DeletionBlocker
 from controller.core.protection.disruption_blockers import LASTING
 from controller.core.scaling import size_shares
 from controller.core.scaling.victim_order import (
+    Quality,
     Tier,
     VictimSelection,
     is_current,
@@ -194,7 +195,13 @@ def _needed_for_spread(
     }
     if not starting:
         return {}
-    preferring = replace(selection, to_drain={*selection.to_drain, *starting}, ranks={})
+    ranks = {}
+    for name in starting:
+        rank = rank_of(selection, selection.by_name[name])
+        # Before all other qualities, and in their own order.
+        first = rank.preference._replace(quality=rank.preference.quality - len(Quality))
+        ranks[name] = rank._replace(preference=first)
+    preferring = replace(selection, ranks=selection.ranks | ranks)
     needed = starting - {vm.name for vm in _best_victims(preferring, units, kept)}
     words = "the scale-in chooses when it has started"
     return {

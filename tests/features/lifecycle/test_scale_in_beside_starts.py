@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from providers.base import Health
-from tests.harness.running_fleet import RunningFleet, quick, vm
+from tests.harness.running_fleet import RunningFleet, pools, quick, vm
 from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
@@ -86,3 +86,34 @@ def test_undone_scale_out_does_not_wait(replicas: int) -> None:
     web.edit(replicas=replicas)
     web.one_pass()
     assert set(web.names("delete")) == {vm(serial) for serial in range(1, 10)} - earlier
+
+
+def test_quota_limit_takes_starting_vm() -> None:
+    """If a pool gives a VM to another at the quota limit, and either of two starting VMs may go, one of them goes at once."""
+    web = RunningFleet(**pools(a=3, b=1), update=quick(progressDeadlineMinutes=15))
+    web.floor = lambda _: 0
+    web.skip(60)
+    web.scenario(startup=420)
+    earlier = set(web.vms)
+    web.edit(**pools(a=5, b=1))
+    web.run(3)
+    web.scenario(default_quota=12)
+    web.edit(**pools(a=4, b=2))
+    web.converge()
+    assert earlier <= web.vms.keys()
+
+
+def test_unfinished_vm_goes_before_booting_one() -> None:
+    """Of two equal starting VMs, the one that is still being created goes."""
+    web = RunningFleet(placement={"zones": ["1"]}, update=quick(progressDeadlineMinutes=15))
+    web.skip(60)
+    web.scenario(startup=420)
+    web.edit(replicas=4)
+    web.run(6)
+    web.edit(replicas=5)
+    web.one_pass()
+    web.skip(0.1)
+    web.edit(replicas=4)
+    web.one_pass()
+    web.converge()
+    assert web.names("delete") == [vm(5)]

@@ -191,11 +191,15 @@ def test_repeated_replacement_needs_no_approval() -> None:
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
 
-def test_restart_in_rollout_needs_no_approval() -> None:
+@pytest.mark.parametrize("by_edit", [True, False])
+def test_restart_in_rollout_needs_no_approval(*, by_edit: bool) -> None:
     """If a person restarts the old VMs of a rollout while their successors start, nothing waits for an approval."""
     web = _with_large_surge()
     names = set(web.vms)
-    web.edit(NEW)
+    if by_edit:
+        web.edit(NEW)
+    else:
+        web.command("restart")
     web.until(lambda: len(web.vms) > 20)
     web.ask(*names & web.vms.keys(), action=Action.RESTART)
     web.run(60)
