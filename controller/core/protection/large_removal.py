@@ -141,7 +141,7 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
     if is_observe_only(fleet) or is_old or approval_tokens.is_given(fleet, used, now):
         return Removal(groups, members, 0)
     recorded = record.before_now(now, _old_set(fleet, observed))
-    before = max(members, recorded)
+    before = max(members - len(_doubled(fleet, observed, now)), recorded)
     outside, protected = _count_kept(fleet, observed, now)
     staying = outside + max(protected, left - _still_to_go(fleet, observed))
     # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
@@ -171,11 +171,10 @@ def must_wait(
         return True
     members = _count(fleet, observed, now)
     recorded = record.before_now(now, _old_set(fleet, observed))
-    before = max(members, recorded) + evicted
+    before = max(members - len(_doubled(fleet, observed, now)), recorded) + evicted
     # Successors, needed or not, would hide as many of the VMs that are gone.
-    gone = (
-        max(0, recorded - members + len(_with_successor(fleet, observed, now))) if recorded else 0
-    )
+    hidden = _with_successor(fleet, observed, now) | _doubled(fleet, observed, now)
+    gone = max(0, recorded - members + len(hidden)) if recorded else 0
     to_go = _still_to_go(fleet, observed)
     left = _left(fleet, observed) - to_go
     removed = min(gone + requested + to_go, max(requested, before - left))
@@ -206,9 +205,7 @@ def new_tag_value(
         awaited = _as_recorded(fleet, observed, approval)
         new = found if is_locked else _with_waiting(found, awaited, now)
     elif not waits and (deleted > _UNRECORDED or (deleted and observed.others)):
-        # Without the mark, a spec may have wanted both a VM and its successor meanwhile.
-        doubled = _with_successor(fleet, observed, now) & _being_replaced(observed)
-        members = _count(fleet, observed, now) - len(doubled)
+        members = _count(fleet, observed, now) - len(_doubled(fleet, observed, now))
         old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now)))
         new = _with_deletion(_without_waiting(found), members, old, _old_set(fleet, observed), now)
     elif _is_wait_paused(fleet, observed, found):
@@ -304,6 +301,16 @@ def _with_successor(fleet: Fleet, observed: Observed, now: datetime) -> set[str]
     """Return the VMs for which another one was created that exists too."""
     active = _active(fleet, observed, now)
     return {vm.name for vm in active} & {vm.instance.tags.get(REPLACES, "") for vm in active}
+
+
+def _doubled(fleet: Fleet, observed: Observed, now: datetime) -> set[str]:
+    """Return the VMs that count once with another one. Without the mark, a spec may have wanted a VM and its successor."""
+    if fleet.absent:
+        return set()
+    active = _active(fleet, observed, now)
+    kept = {vm.name for vm in active if vm.instance.zone not in fleet.placement.excluded}
+    substituted = kept & {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in active}
+    return substituted | (_with_successor(fleet, observed, now) & _being_replaced(observed))
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:

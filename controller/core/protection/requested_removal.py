@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
 
 
@@ -43,6 +44,8 @@ def size_before(context: PlanningContext) -> int:
     if context.fleet.absent:
         return len(context.by_phase.live)
     existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
+    members = _members(context)
+    existing -= len(_doubled(context, members) & {vm.name for vm in members})
     return existing + awaited(context).total() - added_by_overrides(context)
 
 
@@ -111,11 +114,14 @@ def _left(context: PlanningContext) -> Counter[str]:
 @once_per_context
 def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
-    by_phase, pools = context.by_phase, context.pools
-    failed = filter(context.counts, by_phase.failed)
-    members = (*by_phase.active, *failed, *evicted_of_emptied_pools(context))
+    members = _members(context)
     doubled = _doubled(context, members)
-    return Counter(pools[vm.name].name for vm in members if vm.name not in doubled)
+    return Counter(context.pools[vm.name].name for vm in members if vm.name not in doubled)
+
+
+def _members(context: PlanningContext) -> tuple[Member, ...]:
+    failed = filter(context.counts, context.by_phase.failed)
+    return (*context.by_phase.active, *failed, *evicted_of_emptied_pools(context))
 
 
 def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
@@ -132,15 +138,20 @@ def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
 def _needing_another(context: PlanningContext) -> set[str]:
     """Return the VMs whose marks ask for an additional VM, now or in their turn.
 
-    A person's restart asks for none, but may only interrupt a replacement. That is over if the successor is marked itself.
+    A person's restart asks for none, but may only interrupt a replacement, as long as the successor is to stay.
     """
-    records, found = context.disruption_records, set[str]()
-    unmarked = (vm for vm in context.by_phase.active if vm.name not in records)
-    with_successor = {vm.instance.tags.get(REPLACES) for vm in unmarked}
-    for name, record in records.items():
-        is_replaced = record.action is Action.REPLACE and record.reason in REPLACEMENTS
-        is_passing = record.reason is not Reason.SCALE_IN and not record.is_by_person
-        is_interrupted = is_passing and name in with_successor
-        if is_replaced or is_interrupted or record.reason in PLANNED_RESTARTS:
-            found.add(name)
-    return found
+    records = context.disruption_records
+    passing = {name for name, record in records.items() if _is_passing(record)}
+    staying = (vm for vm in context.by_phase.active if vm.name in passing or vm.name not in records)
+    interrupted = passing & {vm.instance.tags.get(REPLACES, "") for vm in staying}
+    return interrupted | {
+        name
+        for name, record in records.items()
+        if record.reason in (REPLACEMENTS if record.action is Action.REPLACE else PLANNED_RESTARTS)
+    }
+
+
+def _is_passing(record: DisruptionRecord) -> bool:
+    """Whether a VM serves again after the work on it."""
+    is_deleted = record.action is Action.REPLACE or record.reason is Reason.SCALE_IN
+    return not (is_deleted or record.is_by_person)

@@ -39,7 +39,7 @@ def pass_on(context: PlanningContext, draft: PlanDraft) -> None:
 
 
 def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
-    """Add a step for each VM that was created for another one and has got a place of its own, once all VMs count again.
+    """Add a step for each VM that was created for another one and has got a place of its own, unless a lost VM lacks a substitute.
 
     With its tag, a scale-in would delete it whatever the spread, and a cost limit would not count it. With
     ``evenkeel-substitute-for``, any later fault of the original VM would also be taken for the failure of its zone.
@@ -52,7 +52,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         if member.name in doubles and original and original not in context.disruption_records:
             stale.setdefault(member.name, REPLACES)
     # The room that lost VMs leave is theirs, also if they are in another zone. So is that of VMs without their tags.
-    if not stale or context.lost or context.unclaimed:
+    if not stale or context.unclaimed or context.lost - lost.substitutes(context).keys():
         return
     # A list that lacks VMs shows room that the pool does not have.
     is_known = context.memory.all_known_below is not None
@@ -62,7 +62,7 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     busy = gone | {
         step.instance for step in draft.steps if isinstance(step, Tag | Install | Operate)
     }
-    busy |= context.unaffordable
+    busy |= context.unaffordable | _lost_with_substitutes(context)
     # After a move that a promise is owed, a substitute must go before the other VMs of its domain.
     busy.update(_in_domains_to_shrink(context, draft))
     # While other VMs come and go, the place that a helper has taken may yet get a better one.
@@ -111,3 +111,12 @@ def _originals(context: PlanningContext) -> dict[str, str]:
         return {}
     later = {one.name for one in lost.substitutes(context).values()}
     return {new: old for new, old in named.items() if old in named or new in later}
+
+
+def _lost_with_substitutes(context: PlanningContext) -> set[str]:
+    """Return the lost VMs and those that stand in for them, by their tags or in fact."""
+    tagged = (new for new, old in _originals(context).items() if old in context.lost)
+    standing_in = (
+        new.name for old, new in lost.substitutes(context).items() if old in context.lost
+    )
+    return {*context.lost, *tagged, *standing_in}

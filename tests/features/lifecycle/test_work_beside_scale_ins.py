@@ -191,9 +191,9 @@ def test_repeated_replacement_needs_no_approval() -> None:
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
 
-@pytest.mark.parametrize("by_edit", [True, False])
-def test_restart_in_rollout_needs_no_approval(*, by_edit: bool) -> None:
-    """If a person restarts the old VMs of a rollout while their successors start, nothing waits for an approval."""
+@pytest.mark.parametrize(("by_edit", "with_new"), [(True, False), (False, False), (True, True)])
+def test_restart_in_rollout_needs_no_approval(*, by_edit: bool, with_new: bool) -> None:
+    """If a person restarts the old VMs of a rollout, or all, while their successors start, nothing waits for an approval."""
     web = _with_large_surge()
     names = set(web.vms)
     if by_edit:
@@ -201,6 +201,7 @@ def test_restart_in_rollout_needs_no_approval(*, by_edit: bool) -> None:
     else:
         web.command("restart")
     web.until(lambda: len(web.vms) > 20)
-    web.ask(*names & web.vms.keys(), action=Action.RESTART)
+    web.run(2)
+    web.ask(*(name for name in web.vms if with_new or name in names), action=Action.RESTART)
     web.run(60)
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)

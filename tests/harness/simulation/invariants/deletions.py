@@ -84,7 +84,7 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
     """I9: more than ten VMs and 30 % are deleted for one spec only after an approval.
 
     The additional VMs of an operation are part of its budget. They need none, as long as the VMs that they stood in for stay.
-    If both go, they count once: docs/concepts/protection.md.
+    If both go, they count once: docs/concepts/protection.md. So do a VM and one substitute, unless its zone is given up.
     """
     intent = change.intent
     if intent is None or intent.fleet is None:
@@ -97,9 +97,13 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
     # Only one successor shares the place of its original.
     successors = {originals[name]: name for name in sorted(asked) if originals.get(name) in asked}
     helpers.update(successors.values())
+    members = truth.active_members(change.ref)
+    kept = {vm.name for vm in members if vm.zone not in intent.fleet.placement.excluded}
+    substitutes = {vm.tags.get(tags.SUBSTITUTE_FOR): vm.name for vm in members if vm.name in asked}
+    helpers.update(name for original, name in substitutes.items() if original in kept)
     plan |= asked if intent.fleet.absent else asked - helpers
-    active = len(truth.active_members(change.ref))
-    too_many = len(plan) > 10 and len(plan) * 100 > 30 * (active + len(plan))
+    active = len(plan | {vm.name for vm in members})
+    too_many = len(plan) > 10 and len(plan) * 100 > 30 * active
     if too_many and truth.world.approved(intent.fleet):
         approvals_work_once(truth, change, plan)
     elif too_many:
