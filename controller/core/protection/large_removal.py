@@ -57,6 +57,7 @@ _UNRECORDED = 3
 """If there are no other fleets, a deletion of up to this many VMs is not recorded, which saves a request."""
 _LASTING = frozenset({Prevented.LOCKED, Prevented.HELD, Prevented.PROTECTED, Prevented.SUSPENDED})
 _OLD_SET = re.compile("([0-9a-f]{8})/([0-9]{1,6})")
+_SUBSTITUTED = re.compile("s([0-9]{1,6})")
 _OF_NUMBERS = (approval_tokens.Cause.REQUESTED, approval_tokens.Cause.AUTOSCALE)
 
 
@@ -67,6 +68,7 @@ class ScaleInRecord:
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
     ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
     ``with_old_vms`` is the number before the deletions together with the VMs of ``old_set``, the digest of a migration's source.
+    ``substituted`` VMs counted once with their substitutes. They are added if their zone is given up.
     """
 
     before: int = 0
@@ -76,6 +78,7 @@ class ScaleInRecord:
     with_scale_in: bool = False
     old_set: str = ""
     with_old_vms: int = 0
+    substituted: int = 0
 
     def before_now(self, now: datetime, old_set: str = "") -> int:
         """The number of VMs before the deletions of the latest period; 0 if there were none.
@@ -88,12 +91,14 @@ class ScaleInRecord:
 
 
 def parse(value: str | None) -> ScaleInRecord:
-    """Parse ``before;since;waiting;waiting_since``, then ``;+`` and ``;old_set/with_old_vms``. Invalid parts count as missing."""
+    """Parse ``before;since;waiting;waiting_since``, then ``;+``, ``;old_set/with_old_vms`` and ``;s<substituted>``. Invalid parts count as missing."""
     before, since, waiting, waiting_since, *flags = [*(value or "").split(";"), "", "", ""]
     number = int(before[:6]) if before.isascii() and before.isdigit() else 0
     record = ScaleInRecord(
         number, parse_time(since), waiting, parse_time(waiting_since), "+" in flags
     )
+    if pairs := next(filter(None, map(_SUBSTITUTED.fullmatch, flags)), None):
+        record = replace(record, substituted=int(pairs[1]))
     old = next(filter(None, map(_OLD_SET.fullmatch, flags)), None)
     return replace(record, old_set=old[1], with_old_vms=int(old[2])) if old else record
 
@@ -106,7 +111,8 @@ def format_record(record: ScaleInRecord) -> str:
     )
     flag = ";+" if record.with_scale_in else ""
     old = f";{record.old_set}/{record.with_old_vms}" if record.old_set else ""
-    return f"{record.before};{since};{record.waiting};{waiting_since}{flag}{old}"
+    pairs = f";s{record.substituted}" if record.substituted else ""
+    return f"{record.before};{since};{record.waiting};{waiting_since}{flag}{old}{pairs}"
 
 
 def is_requested(fleet: Fleet, observed: Observed, plan: Plan) -> bool:
@@ -208,6 +214,8 @@ def new_tag_value(
         members = _count(fleet, observed, now) - len(_doubled(fleet, observed, now))
         old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now)))
         new = _with_deletion(_without_waiting(found), members, old, _old_set(fleet, observed), now)
+        pairs = len(_substituted(fleet, observed, now, is_given_up=False))
+        new = replace(new, substituted=max(new.substituted, pairs))
     elif _is_wait_paused(fleet, observed, found):
         new = found
     else:
@@ -307,10 +315,15 @@ def _doubled(fleet: Fleet, observed: Observed, now: datetime) -> set[str]:
     """Return the VMs that count once with another one. Without the mark, a spec may have wanted a VM and its successor."""
     if fleet.absent:
         return set()
-    active = _active(fleet, observed, now)
-    kept = {vm.name for vm in active if vm.instance.zone not in fleet.placement.excluded}
-    substituted = kept & {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in active}
+    substituted = _substituted(fleet, observed, now, is_given_up=False)
     return substituted | (_with_successor(fleet, observed, now) & _being_replaced(observed))
+
+
+def _substituted(fleet: Fleet, observed: Observed, now: datetime, *, is_given_up: bool) -> set[str]:
+    """Return the VMs with a substitute, in the excluded zones or in the others."""
+    active, excluded = _active(fleet, observed, now), fleet.placement.excluded
+    found = {vm.name for vm in active if (vm.instance.zone in excluded) is is_given_up}
+    return found & {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in active}
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
@@ -359,8 +372,15 @@ def _tags(observed: Observed) -> Mapping[str, str]:
 
 
 def _read_scale_in(fleet: Fleet, observed: Observed) -> ScaleInRecord:
-    """Return the record. The old VMs of a complete migration are gone for good once the spec names another set."""
+    """Return the record, with the VMs that now count for good.
+
+    These are the substituted ones of a zone that the spec gives up, and the old ones of a complete migration once it names another set.
+    """
     record, last = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
+    now = observed.observed_at
+    if record.substituted and (given_up := _substituted(fleet, observed, now, is_given_up=True)):
+        before = record.before + min(record.substituted, len(given_up))
+        record = replace(record, before=before, substituted=0)
     is_complete = last is not None and last.is_done and last.source == record.old_set
     if is_complete and fleet.migration and key_of(fleet.migration.source) != record.old_set:
         before = max(record.before, record.with_old_vms)

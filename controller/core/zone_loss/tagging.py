@@ -75,7 +75,9 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
         busy |= {name for name, first in doubles.items() if first in context.disruption_records}
     # The next pass may want another count. But if a deletion failed, a cost limit would then allow both VMs.
     certain = () if context.observed.costs else draft.deleted
-    replaced = (one for one in certain if draft.admitted[one.name].kind & WORK)
+    # A lost VM is no part of the surplus, so its deletion does not make that smaller.
+    counted = (one for one in certain if one.name not in context.lost)
+    replaced = (one for one in counted if draft.admitted[one.name].kind & WORK)
     too_many = context.surplus() - Counter(context.pools[one.name].name for one in replaced)
     why = "it is no longer a substitute: its pool has room for it"
     steps = [

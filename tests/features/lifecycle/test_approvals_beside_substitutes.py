@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from controller.core.model.tags import SUBSTITUTE_FOR
 from providers.operations import PowerOperation
-from tests.features.lifecycle.test_zone_loss import Web
+from tests.features.lifecycle.test_zone_loss import GROW, Web
 from tests.harness.running_fleet import NEW, RunningFleet, quick
 
 pytestmark = pytest.mark.slow
@@ -94,3 +95,29 @@ def test_kept_substitutes_count_beside_lost_vm() -> None:
     web.edit(replicas=6)
     web.run(15)
     assert (len(web.serving), web.stalled) == (20, "ApprovalNeeded")
+
+
+def test_edit_and_excluded_zone_add_up() -> None:
+    """An edit that deletes 10 of 30 VMs during an outage, and the exclusion of the failed zone with 10 more, are added up."""
+    web = _fleet(30)
+    web.lose_zone(how="unhealthy")
+    web.grow()
+    web.edit(replicas=20)
+    web.run(5)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    web.run(15)
+    assert (len(web.original - web.vms.keys()), web.stalled) == (10, "ApprovalNeeded")
+
+
+def test_repair_of_lost_vm_frees_no_place() -> None:
+    """The deletion of a VM that never came back gives the held substitute of another one no place, so no healthy VM goes for it."""
+    web = Web(replicas=9, repair={**GROW, "actions": ["Replace"]})
+    broken = min(web.in_zone)
+    web.region.make_unhealthy(broken)
+    web.lose_zone(10)
+    web.grow()
+    web.hold(
+        max(name for name, vm in web.vms.items() if vm.tags.get(SUBSTITUTE_FOR, broken) != broken)
+    )
+    web.run(40)
+    assert set(web.names("delete")) & web.original == {broken}

@@ -102,7 +102,8 @@ def large_deletions_approved(truth: GroundTruth, change: Change) -> None:
     substitutes = {vm.tags.get(tags.SUBSTITUTE_FOR): vm.name for vm in members if vm.name in asked}
     helpers.update(name for original, name in substitutes.items() if original in kept)
     plan |= asked if intent.fleet.absent else asked - helpers
-    active = len(plan | {vm.name for vm in members})
+    # The plan may have counted a VM that has gone since.
+    active = max([len(plan | {vm.name for vm in members}), *(vms for _, vms in change.true_counts)])
     too_many = len(plan) > 10 and len(plan) * 100 > 30 * active
     if too_many and truth.world.approved(intent.fleet):
         approvals_work_once(truth, change, plan)
