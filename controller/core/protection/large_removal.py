@@ -202,8 +202,9 @@ def new_tag_value(
 
     ``deleted`` VMs are to be deleted on request.
     """
-    found = _read_scale_in(fleet, observed)
     waits = approval is not None and (approval.holds_scale_in or not deleted)
+    # An exclusion can be undone until it deletes VMs.
+    found = _read_scale_in(fleet, observed, with_given_up=bool(deleted) and not waits)
     if approval is not None and approval.given:
         new = ScaleInRecord()
     elif approval is not None and waits:
@@ -371,15 +372,18 @@ def _tags(observed: Observed) -> Mapping[str, str]:
     return observed.scale_set.tags if observed.scale_set else {}
 
 
-def _read_scale_in(fleet: Fleet, observed: Observed) -> ScaleInRecord:
-    """Return the record, with the VMs that now count for good.
+def _read_scale_in(
+    fleet: Fleet, observed: Observed, *, with_given_up: bool = True
+) -> ScaleInRecord:
+    """Return the record, with the VMs that have come to count since it was written.
 
     These are the substituted ones of a zone that the spec gives up, and the old ones of a complete migration once it names another set.
     """
     record, last = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
     now = observed.observed_at
-    if record.substituted and (given_up := _substituted(fleet, observed, now, is_given_up=True)):
-        before = record.before + min(record.substituted, len(given_up))
+    pairs = record.substituted if with_given_up else 0
+    if pairs and (given_up := _substituted(fleet, observed, now, is_given_up=True)):
+        before = record.before + min(pairs, len(given_up))
         record = replace(record, before=before, substituted=0)
     is_complete = last is not None and last.is_done and last.source == record.old_set
     if is_complete and fleet.migration and key_of(fleet.migration.source) != record.old_set:

@@ -109,6 +109,23 @@ def test_edit_and_excluded_zone_add_up() -> None:
     assert (len(web.original - web.vms.keys()), web.stalled) == (10, "ApprovalNeeded")
 
 
+def test_undone_exclusion_deletes_nothing() -> None:
+    """Edits from 24 VMs to 20 and to 17 need no approval, although the exclusion of a failed zone has waited for one in between."""
+    web = _fleet(24)
+    web.lose_zone(how="unhealthy")
+    web.grow()
+    web.edit(replicas=20)
+    web.run(5)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    web.run(2)
+    assert web.stalled == "ApprovalNeeded"
+    web.edit(placement={"zones": ["1", "2", "3"]})
+    web.run(2)
+    web.edit(replicas=17)
+    web.run(10)
+    assert web.plan.approval is None
+
+
 def test_repair_of_lost_vm_frees_no_place() -> None:
     """The deletion of a VM that never came back gives the held substitute of another one no place, so no healthy VM goes for it."""
     web = Web(replicas=9, repair={**GROW, "actions": ["Replace"]})

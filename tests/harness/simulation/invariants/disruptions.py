@@ -197,7 +197,9 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
     if one.reason not in REPLACED and not by_person:
         # As in I10, a pool that needs the room of another gets it early: one VM in twenty.
         is_shared = pool is None and len(one.fleet.pools) > 1
-        least = limits.wanted - is_shared * max(1, limits.wanted // 20)
+        lacks_room = truth.had_quota or truth.world.options.traits.is_capped
+        early = max(1, limits.wanted // 20) if lacks_room else 1
+        least = limits.wanted - (early if is_shared else 0)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
         start, missing = one.moments[0], max(1, limits.missing)
         worked_on = sum(_is_working(start.disruption_records.get(name)) for name in taken)
