@@ -19,8 +19,6 @@ from controller.core.protection.limits import is_observe_only
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
@@ -44,8 +42,7 @@ def size_before(context: PlanningContext) -> int:
     if context.fleet.absent:
         return len(context.by_phase.live)
     existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
-    members = _members(context)
-    existing -= len(_doubled(context, members) & {vm.name for vm in members})
+    existing -= len(_doubled(context))
     return existing + awaited(context).total() - added_by_overrides(context)
 
 
@@ -114,24 +111,27 @@ def _left(context: PlanningContext) -> Counter[str]:
 @once_per_context
 def _existing(context: PlanningContext) -> Counter[str]:
     """Count the VMs by pool name. A VM and those that stand in for it count once."""
-    members = _members(context)
-    doubled = _doubled(context, members)
-    return Counter(context.pools[vm.name].name for vm in members if vm.name not in doubled)
+    pools, doubled = context.pools, _doubled(context)
+    return Counter(pools[vm.name].name for vm in _members(context) if vm.name not in doubled)
 
 
+@once_per_context
 def _members(context: PlanningContext) -> tuple[Member, ...]:
     failed = filter(context.counts, context.by_phase.failed)
     return (*context.by_phase.active, *failed, *evicted_of_emptied_pools(context))
 
 
-def _doubled(context: PlanningContext, members: Sequence[Member]) -> set[str]:
+@once_per_context
+def _doubled(context: PlanningContext) -> set[str]:
     """Return the VMs whose place another one has, so that one of the two would go without any edit."""
+    members = _members(context)
     replaced = {vm.instance.tags.get(REPLACES, "") for vm in members}
     substituted = {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in members}
     # Giving up a zone is an edit: it deletes the VMs there, with their disks.
     excluded = context.fleet.placement.excluded
     given_up = {vm.name for vm in members if vm.instance.zone in excluded}
-    return (replaced & _needing_another(context)) | (substituted - given_up)
+    doubled = (replaced & _needing_another(context)) | (substituted - given_up)
+    return doubled & {vm.name for vm in members}
 
 
 @once_per_context
@@ -141,6 +141,8 @@ def _needing_another(context: PlanningContext) -> set[str]:
     A person's restart asks for none, but may only interrupt a replacement, as long as the successor is to stay.
     """
     records = context.disruption_records
+    if not records:
+        return set()
     passing = {name for name, record in records.items() if _is_passing(record)}
     staying = (vm for vm in context.by_phase.active if vm.name in passing or vm.name not in records)
     interrupted = passing & {vm.instance.tags.get(REPLACES, "") for vm in staying}
