@@ -97,26 +97,27 @@ def test_kept_substitutes_count_beside_lost_vm() -> None:
     assert (len(web.serving), web.stalled) == (20, "ApprovalNeeded")
 
 
-def test_edit_and_excluded_zone_add_up() -> None:
-    """An edit that deletes 10 of 30 VMs during an outage, and the exclusion of the failed zone with 10 more, are added up."""
-    web = _fleet(30)
+def _shrunk_then_excluded(replicas: int) -> Web:
+    """A fleet that was lowered to 20 VMs during an outage, and whose spec has just excluded the failed zone."""
+    web = _fleet(replicas)
     web.lose_zone(how="unhealthy")
     web.grow()
     web.edit(replicas=20)
     web.run(5)
     web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    return web
+
+
+def test_edit_and_excluded_zone_add_up() -> None:
+    """An edit that deletes 10 of 30 VMs during an outage, and the exclusion of the failed zone with 10 more, are added up."""
+    web = _shrunk_then_excluded(30)
     web.run(15)
     assert (len(web.original - web.vms.keys()), web.stalled) == (10, "ApprovalNeeded")
 
 
 def test_undone_exclusion_deletes_nothing() -> None:
     """Edits from 24 VMs to 20 and to 17 need no approval, although the exclusion of a failed zone has waited for one in between."""
-    web = _fleet(24)
-    web.lose_zone(how="unhealthy")
-    web.grow()
-    web.edit(replicas=20)
-    web.run(5)
-    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    web = _shrunk_then_excluded(24)
     web.run(2)
     assert web.stalled == "ApprovalNeeded"
     web.edit(placement={"zones": ["1", "2", "3"]})
