@@ -179,7 +179,10 @@ def scale(context: PlanningContext, active: Sequence[Member]) -> tuple[PoolChang
 
 
 def _behind_starts(changes: Iterable[PoolChange]) -> Iterable[Blocked]:
-    """Yield the starting VMs that only the floor keeps. ``blocked`` names an awaited one in their place."""
+    """Yield why each starting VM is kept, in pools that await one.
+
+    ``blocked`` may name only the awaited VM, but an early deletion depends on whether the floor keeps another.
+    """
     for change in changes:
         if change.chosen and any(one.reason is Prevented.IN_PROGRESS for one in change.blocked):
             for name, one in change.chosen.kept.items():
