@@ -163,7 +163,6 @@ class DisruptionChecker(InvariantChecker):
         self.moved_between_pools: Counter[str] = Counter()
         self.parted: dict[str, set[str]] = {}
         self._without_place: set[str] = set()
-        self.had_quota = False
         self._broke: set[str] = set()
         self._quarantined: set[str] = set()
         self._operated: dict[str, float] = {}
@@ -415,7 +414,6 @@ class DisruptionChecker(InvariantChecker):
         self.most_billed[ref.name] = max(self.most_billed.get(ref.name, 0), len(moment.vms))
         if tags.COST in moment.set_tags:
             self._note_ended_places(ref, moment)
-        self.had_quota |= bool(self.world.region.scenario.quotas)
         down = (name for name in moment.vms.keys() - moment.healthy if name in self.began_to_work)
         self._broke |= {name for name in down if not self.is_operated(moment.vms[name])}
         self._quarantined |= {name for name, role in moment.roles.items() if role.startswith("@")}

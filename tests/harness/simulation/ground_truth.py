@@ -69,6 +69,7 @@ class GroundTruth:
         self.deleted_were_created: dict[str, float] = {}
         self.deleted_without_host: set[str] = set()
         self.names_reset = False
+        self.had_quota = False
         self.creations_sent: dict[str, list[tuple[float, Change, dict[str, int]]]] = {}
         self.requested_for_two_pools: dict[str, float] = {}
         self.deletions_sent: dict[str, tuple[float, dict[str, int]]] = {}
@@ -89,6 +90,11 @@ class GroundTruth:
         self.remembered_by: dict[str, Process | None] = {}
         self.by_people: set[str] = set()
         self._changed_by_others: set[str] = set()
+
+    def deleted_early(self, wanted: int) -> int:
+        """Return how many VMs may go before others serve in their place: one in twenty, if a quota or a cap can leave no room."""
+        lacks_room = self.had_quota or self.world.options.traits.is_capped
+        return max(1, wanted // 20) if lacks_room else 0
 
     def view(self, process: Process, ref: ScaleSetRef) -> FleetView:
         """Return what a process has observed of a fleet."""

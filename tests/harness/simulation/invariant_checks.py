@@ -88,6 +88,7 @@ class InvariantChecker(GroundTruth):
 
     def observation_answered(self, process: Process, ref: ScaleSetRef) -> None:
         """The region has answered an observation. Remember the true counts."""
+        self.had_quota |= bool(self.world.region.scenario.quotas)
         if self.world.observations_are_exact:
             self.view(process, ref).true_counts.append(self.counts(ref))
 

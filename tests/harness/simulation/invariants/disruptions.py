@@ -195,11 +195,9 @@ def _floor(truth: DisruptionChecker, one: Disruption, pool: Pool | None) -> int:
         name for name in one.taken & vms.keys() if pool in (None, pool_of(one.fleet, vms[name]))
     }
     if one.reason not in REPLACED and not by_person:
-        # As in I10, a pool that needs the room of another gets it early: one VM in twenty.
+        # As in I10, a pool that needs the room of another gets it early.
         is_shared = pool is None and len(one.fleet.pools) > 1
-        lacks_room = truth.had_quota or truth.world.options.traits.is_capped
-        early = max(1, limits.wanted // 20) if lacks_room else 1
-        least = limits.wanted - (early if is_shared else 0)
+        least = limits.wanted - (truth.deleted_early(limits.wanted) if is_shared else 0)
         # Work on other VMs in the same pass is planned after the scale-in, with its own floor.
         start, missing = one.moments[0], max(1, limits.missing)
         worked_on = sum(_is_working(start.disruption_records.get(name)) for name in taken)
@@ -358,9 +356,8 @@ def _is_being_created(moment: Moment, name: str) -> bool:
 def _early(truth: DisruptionChecker, one: Disruption) -> int:
     """Return how many VMs may be deleted before they are replaced, because quota or a cap leaves no room for more."""
     fleet = one.fleet
-    lacks_room = truth.had_quota or truth.world.options.traits.is_capped
     is_allowed = fleet.update.max_unavailable is None and fleet.quorum is None
-    return max(1, fleet.replicas // 20) if lacks_room and is_allowed else 0
+    return truth.deleted_early(fleet.replicas) if is_allowed else 0
 
 
 def one_victim_for_one_reason(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:

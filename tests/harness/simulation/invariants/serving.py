@@ -45,8 +45,7 @@ def enough_keep_serving(truth: GroundTruth, change: Change) -> None:
     running, wanted = max(running for running, _ in counts), sum(change.wanted.values())
     # A VM that Azure is starting is as good as a new one. I27 keeps those that are set up.
     running += sum(vm.life.phase is Phase.STARTING for vm in truth.active_members(change.ref))
-    # If new VMs need their room, one in twenty is deleted early.
-    early = max(1, wanted // 20) if truth.world.options.traits.pools else 0
+    early = truth.deleted_early(wanted) if truth.world.options.traits.pools else 0
     is_too_many = len(deleted) > max(0, running - wanted) + early
     is_surplus = len(deleted) <= len(change.active) - wanted
     if is_too_many and not (is_surplus and change.kept_drained.issuperset(deleted)):
