@@ -41,7 +41,7 @@ from controller.core.protection.managed_locks import unwanted_locks
 from controller.spec.values import Direction
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -68,7 +68,7 @@ class ScaleInRecord:
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
     ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
     ``with_old_vms`` is the number before the deletions together with the VMs of ``old_set``, the digest of a migration's source.
-    ``substituted`` VMs counted once with their substitutes. They are added if their zone is given up.
+    ``substituted`` VMs counted once with their substitutes. They are added if the spec gives them up.
     """
 
     before: int = 0
@@ -215,7 +215,7 @@ def new_tag_value(
         members = _count(fleet, observed, now) - len(_doubled(fleet, observed, now))
         old = old_vms_in_place(fleet, observed, len(_active(fleet, observed, now)))
         new = _with_deletion(_without_waiting(found), members, old, _old_set(fleet, observed), now)
-        pairs = len(_substituted(fleet, observed, now, is_given_up=False))
+        pairs = len(with_substitute(fleet, _active(fleet, observed, now), is_given_up=False))
         new = replace(new, substituted=max(new.substituted, pairs))
     elif _is_wait_paused(fleet, observed, found):
         new = found
@@ -316,15 +316,23 @@ def _doubled(fleet: Fleet, observed: Observed, now: datetime) -> set[str]:
     """Return the VMs that count once with another one. Without the mark, a spec may have wanted a VM and its successor."""
     if fleet.absent:
         return set()
-    substituted = _substituted(fleet, observed, now, is_given_up=False)
+    substituted = with_substitute(fleet, _active(fleet, observed, now), is_given_up=False)
     return substituted | (_with_successor(fleet, observed, now) & _being_replaced(observed))
 
 
-def _substituted(fleet: Fleet, observed: Observed, now: datetime, *, is_given_up: bool) -> set[str]:
-    """Return the VMs with a substitute, in the excluded zones or in the others."""
-    active, excluded = _active(fleet, observed, now), fleet.placement.excluded
-    found = {vm.name for vm in active if (vm.instance.zone in excluded) is is_given_up}
-    return found & {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in active}
+def with_substitute(fleet: Fleet, members: Sequence[Member], *, is_given_up: bool) -> set[str]:
+    """Return the VMs that have a substitute: those that the spec gives up, or the others.
+
+    To exclude the zone of such a VM, or to name it in ``scaleIn.remove``, is an edit that deletes it with its disks.
+    """
+    names = {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in members}
+    excluded = fleet.placement.excluded
+    return {
+        vm.name
+        for vm in members
+        if vm.name in names
+        if (vm.instance.zone in excluded or fleet.scale_in.names(vm.name)) is is_given_up
+    }
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
@@ -377,14 +385,14 @@ def _read_scale_in(
 ) -> ScaleInRecord:
     """Return the record, with the VMs that have come to count since it was written.
 
-    These are the substituted ones of a zone that the spec gives up, and the old ones of a complete migration once it names another set.
+    These are the substituted ones that the spec gives up, and the old ones of a complete migration once it names another set.
     """
     record, last = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
-    now = observed.observed_at
-    pairs = record.substituted if with_given_up else 0
-    if pairs and (given_up := _substituted(fleet, observed, now, is_given_up=True)):
-        before = record.before + min(pairs, len(given_up))
-        record = replace(record, before=before, substituted=0)
+    if record.substituted and with_given_up:
+        active = _active(fleet, observed, observed.observed_at)
+        if given_up := with_substitute(fleet, active, is_given_up=True):
+            before = record.before + min(record.substituted, len(given_up))
+            record = replace(record, before=before, substituted=0)
     is_complete = last is not None and last.is_done and last.source == record.old_set
     if is_complete and fleet.migration and key_of(fleet.migration.source) != record.old_set:
         before = max(record.before, record.with_old_vms)

@@ -14,7 +14,8 @@ from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Reason
-from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
+from controller.core.model.tags import REPLACES
+from controller.core.protection.large_removal import with_substitute
 from controller.core.protection.limits import is_observe_only
 from controller.spec.values import Action
 
@@ -126,12 +127,8 @@ def _doubled(context: PlanningContext) -> set[str]:
     """Return the VMs whose place another one has, so that one of the two would go without any edit."""
     members = _members(context)
     replaced = {vm.instance.tags.get(REPLACES, "") for vm in members}
-    substituted = {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in members}
-    # Giving up a zone is an edit: it deletes the VMs there, with their disks.
-    excluded = context.fleet.placement.excluded
-    given_up = {vm.name for vm in members if vm.instance.zone in excluded}
-    doubled = (replaced & _needing_another(context)) | (substituted - given_up)
-    return doubled & {vm.name for vm in members}
+    with_successor = replaced & _needing_another(context) & {vm.name for vm in members}
+    return with_successor | with_substitute(context.fleet, members, is_given_up=False)
 
 
 @once_per_context

@@ -139,3 +139,18 @@ def test_repair_of_lost_vm_frees_no_place() -> None:
     )
     web.run(40)
     assert set(web.names("delete")) & web.original == {broken}
+
+
+@pytest.mark.parametrize("is_named", [False, True])
+def test_giving_up_lost_vms_needs_approval(is_named: bool) -> None:
+    """An edit that deletes 12 lost VMs beside their substitutes waits, whether it names them or excludes their zone."""
+    zones = {"zones": ["1", "2"]}
+    web = Web(replicas=24, placement=zones)
+    web.lose_zone(how="unhealthy")
+    web.grow()
+    if is_named:
+        web.edit(scaleIn={"remove": sorted(web.in_zone)})
+    else:
+        web.edit(placement={**zones, "exclude": ["2"]})
+    web.run(10)
+    assert (web.original - web.vms.keys(), web.stalled) == (set(), "ApprovalNeeded")
