@@ -95,7 +95,6 @@ def _removed_by_edit(fleet: Fleet, observed: Observed, deleted: int, now: dateti
     replaced = {vm.instance.tags.get("evenkeel-replaces") for vm in observed.owned}
     substituted = {vm.instance.tags.get("evenkeel-substitute-for") for vm in observed.owned}
     given_up = {vm.name for vm in observed.owned if vm.instance.zone in fleet.placement.excluded}
-    given_up |= {vm.name for vm in observed.owned if fleet.scale_in.names(vm.name)}
     doubled = len({vm.name for vm in observed.owned} & (replaced | (substituted - given_up)))
     return max(deleted, existing - fleet.count) - doubled - autoscale.without_approval(fleet)
 

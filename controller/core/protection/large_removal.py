@@ -68,7 +68,7 @@ class ScaleInRecord:
     ``waiting`` is the token of a deletion that has waited for approval since ``waiting_since``, or empty.
     ``with_scale_in``: that is the removal of a pool, and the scale-in of the others waits with it.
     ``with_old_vms`` is the number before the deletions together with the VMs of ``old_set``, the digest of a migration's source.
-    ``substituted`` VMs counted once with their substitutes. They are added if the spec gives them up.
+    ``substituted`` VMs counted once with their substitutes. They are added if their zone is given up.
     """
 
     before: int = 0
@@ -148,10 +148,10 @@ def removal_of(fleet: Fleet, observed: Observed, groups: frozenset[str], now: da
         return Removal(groups, members, 0)
     recorded = record.before_now(now, _old_set(fleet, observed))
     before = max(members - len(_doubled(fleet, observed, now)), recorded)
-    outside, protected = _count_kept(fleet, observed, now)
-    staying = outside + max(protected, left - _still_to_go(fleet, observed))
+    outside, protected = _kept(fleet, observed, now)
+    staying = outside + max(len(protected), left - _still_to_go(fleet, observed))
     # While VMs are replaced, there are additional ones. Deleting them is no scale-in.
-    additional = 0 if fleet.absent else _count_replaced(fleet, observed, now)
+    additional = 0 if fleet.absent else _count_replaced(fleet, observed, now, protected)
     places = members - min(max(0, members - left), additional)
     return Removal(groups, before, max(0, max(places, recorded) - staying))
 
@@ -321,18 +321,13 @@ def _doubled(fleet: Fleet, observed: Observed, now: datetime) -> set[str]:
 
 
 def with_substitute(fleet: Fleet, members: Sequence[Member], *, is_given_up: bool) -> set[str]:
-    """Return the VMs that have a substitute: those that the spec gives up, or the others.
+    """Return the VMs that have a substitute: those in the zones that the spec gives up, or the others.
 
-    To exclude the zone of such a VM, or to name it in ``scaleIn.remove``, is an edit that deletes it with its disks.
+    To exclude a zone is an edit that deletes its VMs with their disks.
     """
     names = {vm.instance.tags.get(SUBSTITUTE_FOR, "") for vm in members}
     excluded = fleet.placement.excluded
-    return {
-        vm.name
-        for vm in members
-        if vm.name in names
-        if (vm.instance.zone in excluded or fleet.scale_in.names(vm.name)) is is_given_up
-    }
+    return names & {vm.name for vm in members if (vm.instance.zone in excluded) is is_given_up}
 
 
 def _active(fleet: Fleet, observed: Observed, now: datetime) -> list[Member]:
@@ -351,7 +346,7 @@ def _being_replaced(observed: Observed) -> set[str]:
     return {name for name, record in records if not record.waits and record.reason in REPLACEMENTS}
 
 
-def _count_replaced(fleet: Fleet, observed: Observed, now: datetime) -> int:
+def _count_replaced(fleet: Fleet, observed: Observed, now: datetime, protected: set[str]) -> int:
     """Count the VMs that are being replaced, or that stay although their pool still has the additional VM for them."""
     replaced = _being_replaced(observed)
     replaced.update(one.instance.tags.get(SUBSTITUTE_FOR, "") for one in observed.owned)
@@ -361,18 +356,22 @@ def _count_replaced(fleet: Fleet, observed: Observed, now: datetime) -> int:
     # Beyond the surplus of its pool, a tag is from an earlier replacement.
     surplus = Counter(one.pool or "" for one in active if one.name not in replaced)
     surplus -= Counter({pool.name: pool.wanted.left for pool in fleet.pools})
+    # The VMs of an excluded zone go for that edit, unless they are kept.
+    replaced -= with_substitute(fleet, active, is_given_up=True) - protected
     return sum(one.name in replaced for one in active) + (kept & surplus).total()
 
 
-def _count_kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, int]:
-    """Count the VMs of removed pools, and those of other pools that are protected until a person changes something."""
+def _kept(fleet: Fleet, observed: Observed, now: datetime) -> tuple[int, set[str]]:
+    """Return the number of VMs in removed pools, and the VMs of other pools that are protected until a person changes something."""
     active = _active(fleet, observed, now)
     pools = read_pools(fleet, observed, now=now)
     in_pools = [one.name for one in active if fleet.absent or one.name in pools]
     serials = read_open_serials(fleet, observed)
     unlocked = frozenset(map(str.lower, unwanted_locks(fleet, observed, now)))
     blockers = find_deletion_blockers(fleet, observed, serials, now, unlocked).by_name
-    protected = sum(name in blockers and blockers[name].reason in _LASTING for name in in_pools)
+    protected = {
+        name for name in in_pools if name in blockers and blockers[name].reason in _LASTING
+    }
     return len(active) - len(in_pools), protected
 
 
@@ -385,7 +384,7 @@ def _read_scale_in(
 ) -> ScaleInRecord:
     """Return the record, with the VMs that have come to count since it was written.
 
-    These are the substituted ones that the spec gives up, and the old ones of a complete migration once it names another set.
+    These are the substituted ones of a zone that the spec gives up, and the old ones of a complete migration once it names another set.
     """
     record, last = parse(_tags(observed).get(SCALED_IN)), read_record(observed)
     if record.substituted and with_given_up:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controller.core.model.tags import SUBSTITUTE_FOR
+from controller.core.protection.large_removal import removal_of
 from providers.operations import PowerOperation
 from tests.features.lifecycle.test_zone_loss import GROW, Web
 from tests.harness.running_fleet import NEW, RunningFleet, quick
@@ -141,16 +142,13 @@ def test_repair_of_lost_vm_frees_no_place() -> None:
     assert set(web.names("delete")) & web.original == {broken}
 
 
-@pytest.mark.parametrize("is_named", [False, True])
-def test_giving_up_lost_vms_needs_approval(is_named: bool) -> None:
-    """An edit that deletes 12 lost VMs beside their substitutes waits, whether it names them or excludes their zone."""
-    zones = {"zones": ["1", "2"]}
-    web = Web(replicas=24, placement=zones)
+@pytest.mark.parametrize("held", [0, 2, 6])
+def test_other_fleets_count_an_excluded_zone(held: int) -> None:
+    """The six lost VMs of an excluded zone add to the deletions of other fleets, unless they are held."""
+    web = _fleet(18)
     web.lose_zone(how="unhealthy")
     web.grow()
-    if is_named:
-        web.edit(scaleIn={"remove": sorted(web.in_zone)})
-    else:
-        web.edit(placement={**zones, "exclude": ["2"]})
-    web.run(10)
-    assert (web.original - web.vms.keys(), web.stalled) == (set(), "ApprovalNeeded")
+    web.hold(*sorted(web.in_zone)[:held])
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    found = removal_of(web.fleet, web.preview().observed, frozenset(), web.region.clock.now)
+    assert (found.removed, found.before) == (6 - held, 24)
