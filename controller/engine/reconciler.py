@@ -155,9 +155,11 @@ async def repeat_if_overtaken(
     """Plan and act, and once more if that has done nothing but call for a person on an observation that is known to be outdated."""
     report = await plan_and_act(memory)
     has_other_error = any(one.error and not is_overtaken(one) for one in report.outcomes)
-    has_result = report.changed or has_other_error or report.error_messages or report.new_deletions
+    has_result = report.changed or has_other_error or report.error_messages
     if report.blocked and not has_result and any(map(is_overtaken, report.outcomes)):
-        return await plan_and_act(report.memory)
+        again = await plan_and_act(report.memory)
+        # Each deletion is news in one report only.
+        return replace(again, new_deletions=(*report.new_deletions, *again.new_deletions))
     return report
 
 

@@ -13,6 +13,7 @@ import pytest
 from controller.core.model import tags
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.core.status.alerts import find_alerts
+from controller.engine.audit.auditor import Auditor
 from controller.engine.observe.template_stores import MemoryTemplateStore
 from controller.engine.pass_report import Verdict
 from controller.engine.reconciler import run_pass
@@ -22,12 +23,14 @@ from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Middleware
 from providers.simulated.world.scenario import BadTemplate
 from tests.engine.altered_provider import TurnTakingProvider
+from tests.engine.audit.trails import a_trail
 from tests.features.lifecycle.test_adopted_vms import adopted, image
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, quick, template, vm
 from tests.harness.tangled_fleet import set_health
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
+    from pathlib import Path
 
     from controller.core.model.observed import Memory
     from controller.engine.pass_report import PassReport
@@ -517,6 +520,31 @@ def test_overtaken_pass_asks_for_no_approval() -> None:
     alerts, _ = find_alerts(report.status.conditions, report.plan, None)
     assert (report.verdict, web.stalled, alerts) == (Verdict.CHANGES, None, ())
     web.converge()
+
+
+def test_overtaken_pass_keeps_its_news(tmp_path: Path) -> None:
+    """A pass that has noticed a deleted VM is repeated too, and reports that VM once."""
+    web = adopted((image("0.9.0"), {}, {}))
+    clock, trail = web.region.clock, a_trail(tmp_path / "audit.jsonl")
+    trail.now = lambda: clock.now
+    auditor = Auditor(trail, "ana@bastion", simulated=True)
+    audited = partial(run_pass, clock=clock, services=web.services, wrap_provider=auditor)
+    asyncio.run(audited(web.fleet, web.provider))
+    web.region.delete_one(web.fleet.ref, "bert")
+    web.run(30)
+    web.edit(adopt=["anna"], adoptionPolicy="Replace")
+    web.until(lambda: "step 2 of 2; the new VMs must serve" in web.said)
+    web.skip(4)
+    other = partial(
+        run_pass, web.fleet, web.provider, clock, memory=web.memory, services=web.services
+    )
+    web.edit(replicas=2)
+    assert web.preview().awaits_approval
+    report = asyncio.run(audited(web.fleet, _Overtaken(web.provider, other), memory=web.memory))
+    trail.close()
+    assert "anna" not in web.vms
+    assert not report.awaits_approval
+    assert [one.subject for one in report.new_deletions].count("bert") == 1
 
 
 @pytest.mark.parametrize("drain", [None, {"timeoutMinutes": 20}])
