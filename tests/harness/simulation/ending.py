@@ -48,6 +48,8 @@ class Ending:
     def __init__(self, world: World) -> None:
         self._world = world
         self._states: dict[str, object] = {}
+        self._existing: dict[str, set[str]] = {}
+        self._gone_at = 0.0
         self._counts_at_rest: dict[str, dict[str, int]] = {}
         self._is_refused_at_rest: dict[str, bool] = {}
         self._stalls: dict[str, PassReport] = {}
@@ -56,10 +58,11 @@ class Ending:
 
     @property
     def idle_seconds(self) -> float:
-        """For how long no VM has changed or was requested, and no person has acted; 0 until the faults end."""
+        """For how long no VM has changed, has gone or was requested, and no person has acted; 0 until the faults end."""
         if self._world.faults_enabled or not self.changed_at:
             return 0.0
-        return self._world.now - max(self._world.checker.last_creation, *self.changed_at.values())
+        created_at = self._world.checker.last_creation
+        return self._world.now - max(created_at, self._gone_at, *self.changed_at.values())
 
     async def converge(self) -> None:
         """End the faults, and wait until all fleets match their specs.
@@ -141,6 +144,10 @@ class Ending:
         state = (now.proven, versions, now.drained, now.old_vms)
         if self._states.get(ref.name) != state:
             self._states[ref.name], self.changed_at[ref.name] = state, world.now
+        # Failed creations are no part of that state, and a quorum fleet needs a pass to delete each.
+        if self._existing.get(ref.name, set()) - now.vms.keys():
+            self._gone_at = world.now
+        self._existing[ref.name] = set(now.vms)
         fleet = with_latest_image(fleet, lambda pool: self._due_version(ref, now, pool))
         return outcomes.situation(world, fleet, now)
 
