@@ -9,7 +9,6 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from controller.core.acceptance.accepted_specs import superseded
@@ -42,7 +41,7 @@ from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
 from controller.engine.pass_history import record_pass
 from controller.engine.pass_notes import with_fallbacks
 from controller.engine.pass_report import PassReport
-from controller.engine.reconciler import apply_plan, repeat_if_overtaken, run_pass
+from controller.engine.reconciler import apply_plan, repeat_if_overtaken, run_pass, with_news_of
 from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
@@ -226,10 +225,15 @@ async def _run_pass(
     is_same_tenure = 0 < state.tenure == deps.fleet_lease.tenure(entry.key)
     known = known if is_same_tenure else after_handover(known, deps.clock.now)
     started: list[PassReport] = []
+    ended: list[PassReport] = []
+
+    async def plan_and_act(memory: Memory) -> PassReport:
+        ended.append(await _plan_and_act(deps, gate, state, fleet, memory, started=started))
+        return ended[-1]
+
     try:
         with deps.fleet_lease.working_on(entry.key):
             async with asyncio.timeout(PASS_SECONDS):
-                plan_and_act = partial(_plan_and_act, deps, gate, state, fleet, started=started)
                 report = await repeat_if_overtaken(plan_and_act, known)
     except TimeoutError:
         victims = [name for one in started if one.plan for name in one.plan.victims]
@@ -237,6 +241,7 @@ async def _run_pass(
         report = _timed_out(
             deps, state, fleet, after_interrupted_pass(memory, victims, deps.clock.now)
         )
+        report = with_news_of(report, ended)
     finally:
         deps.store.update_fleet(entry.key, working=False)
         deps.budgets.charge(entry.key, entry.urgency, gate.pages)
