@@ -49,8 +49,8 @@ class OvertakenProvider(RecordingProvider):
         return await super().on_read(call, call_next)
 
 
-@pytest.mark.parametrize(("second_pass", "reports"), [("works", 1), ("fails", 2), ("hangs", 1)])
-def test_deleted_vm_is_reported(tmp_path: Path, second_pass: str, reports: int) -> None:
+@pytest.mark.parametrize(("repetition", "reports"), [("works", 1), ("fails", 2), ("hangs", 1)])
+def test_deleted_vm_is_reported(tmp_path: Path, repetition: str, reports: int) -> None:
     """A fleet at its quota loses a VM. That is reported however the repeated pass ends, and again if its successor comes later."""
     trail = a_trail(tmp_path / "audit.jsonl", host=HOST)
 
@@ -60,9 +60,9 @@ def test_deleted_vm_is_reported(tmp_path: Path, second_pass: str, reports: int) 
 
     async def script(setup: DaemonSetup) -> None:
         async def disturb() -> None:
-            if second_pass == "fails":
+            if repetition == "fails":
                 raise Forbidden("AuthorizationFailed", "the role was removed")
-            if second_pass == "hangs":
+            if repetition == "hangs":
                 # With fewer VMs there is no successor, whose creation would report the VM again.
                 setup.daemon.accept(accepted_specs(fleet_named("web", 2)))
                 await setup.clock.sleep(10 * PASS_SECONDS)
