@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
+from controller.core.disruption.disruption_records import parse_records, read_records
 from controller.core.disruption.quarantine_record import read_entries
 from controller.core.lifecycle import adoption
 from controller.core.model.availability import Phase, classify
@@ -83,4 +84,13 @@ def _goes_on_without_approval(context: PlanningContext, plan: Plan) -> bool:
     """Whether a fleet goes on by more than the deletions that wait for an approval, and creations that keep failing."""
     held = plan.held
     unheld = replace(plan, steps=tuple(step for step in plan.steps if step not in held))
+    if _only_gives_up_turns(context, plan):
+        unheld = replace(unheld, leaving=None)
     return goes_on(unheld, context.now) and not creations_keep_failing(context.observed)
+
+
+def _only_gives_up_turns(context: PlanningContext, plan: Plan) -> bool:
+    """Whether a plan records nothing but that work waits for its turn, which is no progress."""
+    planned = set(parse_records(plan.leaving))
+    changed = {record.key for record in planned ^ set(read_records(context.observed))}
+    return changed <= {record.key for record in planned if record.waits}

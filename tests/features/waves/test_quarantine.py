@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,11 +18,15 @@ from controller.core.scaling.deletion_check import confirm_victims
 from controller.engine.actions import quarantine
 from controller.engine.actions.requests import ActionRequest, Person
 from controller.engine.actions.table import ActionName
-from providers.base import Health, LockLevel, SingleDelete
+from providers.base import Health, LockLevel, PowerState, ScaleSetSnapshot, SingleDelete
+from providers.middleware import Middleware
 from providers.simulated.world.scenario import Call, CallFailure, CallFault, CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
 from tests.harness.tangled_fleet import set_health
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.slow
 
@@ -304,6 +309,71 @@ def test_quarantine_without_a_turn_makes_no_room() -> None:
     for serial in (2, 3):
         set_health(web, vm(serial), Health.UNHEALTHY)
     web.run(30)
+    assert web.stalled == "ApprovalNeeded"
+
+
+def test_giving_up_the_turn_ends_no_stall() -> None:
+    """The fleet stays stalled in the pass which records that the drain for a quarantine has lost its turn."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.missing = 3
+    for serial in (2, 3):
+        set_health(web, vm(serial), Health.UNHEALTHY)
+    web.until(lambda: web.stalled)
+    web.until(lambda: web.plan.leaving is not None)
+    assert web.stalled == "ApprovalNeeded"
+
+
+def test_two_quarantines_make_room() -> None:
+    """The fleet is not stalled in a pass that only records the progress of one of two quarantines."""
+    drain = {"timeoutMinutes": 2, "hooks": ["leave"]}
+    update = quick(maxUnavailable=2)
+    web = RunningFleet({"leave": HookResult.DONE}, drain=drain, replicas=6, update=update)
+    for zone in "12":
+        create_by_hand(web, f"db{zone}", zone, {})
+    web.skip(15)
+    for serial in (1, 2):
+        request_quarantine(web, vm(serial), hours=48)
+    web.edit(adopt=["db1", "db2"])
+    web.until(lambda: web.stalled or web.last.converged)
+    assert web.stalled is None
+
+
+class _NoPowerStates(Middleware):
+    async def on_read[T](self, _: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        seen = await call_next()
+        if not isinstance(seen, ScaleSetSnapshot):
+            return seen
+        shown = (
+            replace(one, power_state=PowerState.UNKNOWN)
+            if one.name in {vm(1), vm(2), "db1"}
+            else one
+            for one in seen.instances
+        )
+        return replace(seen, instances=tuple(shown))
+
+
+def test_quarantine_waits_for_power_states() -> None:
+    """No person is called if the VM to be quarantined and others have no power state for a few minutes."""
+    web = _adopt_during_drain(HookResult.DONE)
+    healthy, web.provider = web.provider, _NoPowerStates(web.provider)
+    for _ in range(8):
+        web.run(1)
+        assert (web.stalled, web.plan.awaits_approval) == (None, True)
+    assert "Availability" in web.waits
+    web.provider = healthy
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.sent("create", "delete")) == (None, [])
+
+
+@pytest.mark.parametrize("process", ["daemon", "single passes"])
+def test_power_states_that_stay_away_make_no_room(process: str) -> None:
+    """The approval is asked for if the power states do not return."""
+    web = _adopt_during_drain(HookResult.DONE)
+    web.provider = _NoPowerStates(web.provider)
+    if process == "daemon":
+        web.until(lambda: web.stalled, minutes=12)
+    else:
+        assert web.stalls_of_single_passes(6)[3:] == ["ApprovalNeeded"] * 3
     assert web.stalled == "ApprovalNeeded"
 
 

@@ -246,12 +246,24 @@ def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
         )
     )
     passing = {Prevented.AVAILABILITY, Prevented.BUDGET, Prevented.OTHER_ZONE} if is_busy else ()
+    unseen = _just_lost_power_state(plan, observed)
     moving = (
         work
         for work in plan.disruptions
-        if work.is_in_flight or work.waits is None or work.waits.reason in passing
+        if work.is_in_flight
+        or work.waits is None
+        or work.waits.reason in passing
+        or (work.waits.reason is Prevented.AVAILABILITY and work.instance in unseen)
     )
     return requested & {work.instance for work in moving if work.action == "Drain"}
+
+
+def _just_lost_power_state(plan: Plan, observed: Observed) -> set[str]:
+    """Return the VMs for which Azure has shown no power state for less than ten minutes. That may pass without a person."""
+    long_ago = observed.observed_at - timedelta(minutes=10)
+    hidden = {vm.name for vm in observed.owned if vm.instance.power_state is PowerState.UNKNOWN}
+    states = plan.not_available.items()
+    return hidden & {name for name, found in states if found.since and found.since > long_ago}
 
 
 def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
