@@ -366,7 +366,7 @@ def test_quarantine_waits_for_power_states() -> None:
 
 
 @pytest.mark.parametrize("process", ["daemon", "single passes"])
-def test_power_states_that_stay_away_make_no_room(process: str) -> None:
+def test_missing_power_states_make_no_room(process: str) -> None:
     """The approval is asked for if the power states do not return."""
     web = _adopt_during_drain(HookResult.DONE)
     web.provider = _NoPowerStates(web.provider)
