@@ -157,12 +157,12 @@ async def repeat_if_overtaken(
     has_other_error = any(one.error and not is_overtaken(one) for one in report.outcomes)
     has_result = report.changed or has_other_error or report.error_messages
     if report.blocked and not has_result and any(map(is_overtaken, report.outcomes)):
-        return with_news_of(await plan_and_act(report.memory), [report])
+        return with_deletions_of(await plan_and_act(report.memory), [report])
     return report
 
 
-def with_news_of(report: PassReport, dropped: Sequence[PassReport]) -> PassReport:
-    """Add the deleted VMs of earlier reports that nobody gets. The latest event of each VM counts."""
+def with_deletions_of(report: PassReport, dropped: Sequence[PassReport]) -> PassReport:
+    """Add the deleted VMs of earlier reports that are not published. The latest event of each VM counts."""
     news = {one.subject: one for each in (*dropped, report) for one in each.new_deletions}
     return replace(report, new_deletions=tuple(news.values()))
 

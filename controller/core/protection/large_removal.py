@@ -25,7 +25,7 @@ from controller.core.autoscale.counts import (
 from controller.core.disruption.disruption_records import records_by_name
 from controller.core.migration.record import key_of, read_record
 from controller.core.migration.share import old_vms_in_place, whole
-from controller.core.model.availability import LEAVING, classify
+from controller.core.model.availability import LEAVING, Phase, classify
 from controller.core.model.fleet_intent import is_deletion_requested
 from controller.core.model.interventions import with_interventions
 from controller.core.model.observed import Removal
@@ -356,8 +356,10 @@ def _count_replaced(fleet: Fleet, observed: Observed, now: datetime, protected: 
     # Beyond the surplus of its pool, a tag is from an earlier replacement.
     surplus = Counter(one.pool or "" for one in active if one.name not in replaced)
     surplus -= Counter({pool.name: pool.wanted.left for pool in fleet.pools})
-    # The VMs of an excluded zone go for that edit, unless they are kept.
-    replaced -= with_substitute(fleet, active, is_given_up=True) - protected
+    # The VMs of an excluded zone go for that edit, unless they are ``protected`` or their substitutes are unhealthy.
+    working = (one for one in active if classify(one.instance, now) is not Phase.UNHEALTHY)
+    covered = {one.instance.tags.get(SUBSTITUTE_FOR) for one in working}
+    replaced -= (with_substitute(fleet, active, is_given_up=True) & covered) - protected
     return sum(one.name in replaced for one in active) + (kept & surplus).total()
 
 

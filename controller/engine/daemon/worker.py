@@ -41,7 +41,12 @@ from controller.engine.pass_errors import AFTER_FAILURE_SECONDS
 from controller.engine.pass_history import record_pass
 from controller.engine.pass_notes import with_fallbacks
 from controller.engine.pass_report import PassReport
-from controller.engine.reconciler import apply_plan, repeat_if_overtaken, run_pass, with_news_of
+from controller.engine.reconciler import (
+    apply_plan,
+    repeat_if_overtaken,
+    run_pass,
+    with_deletions_of,
+)
 from controller.engine.services import NO_SERVICES, NoSamples, Services
 from providers.errors import Transient
 
@@ -241,7 +246,7 @@ async def _run_pass(
         report = _timed_out(
             deps, state, fleet, after_interrupted_pass(memory, victims, deps.clock.now)
         )
-        report = with_news_of(report, ended)
+        report = with_deletions_of(report, ended)
     finally:
         deps.store.update_fleet(entry.key, working=False)
         deps.budgets.charge(entry.key, entry.urgency, gate.pages)

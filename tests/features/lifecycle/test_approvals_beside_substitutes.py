@@ -152,3 +152,17 @@ def test_other_fleets_count_an_excluded_zone(held: int) -> None:
     web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
     found = removal_of(web.fleet, web.preview().observed, frozenset(), web.region.clock.now)
     assert (found.removed, found.before) == (6 - held, 24)
+
+
+def test_other_fleets_ignore_zone_in_meltdown() -> None:
+    """The lost VMs of an excluded zone stay while their substitutes are unhealthy too, and are no deletion for other fleets."""
+    web = _fleet(18)
+    web.lose_zone(how="unhealthy")
+    web.grow()
+    for name in web.vms.keys() - web.original:
+        web.region.make_unhealthy(name)
+    web.run(1)
+    web.edit(placement={"zones": ["1", "2", "3"], "exclude": ["2"]})
+    web.run(10)
+    found = removal_of(web.fleet, web.preview().observed, frozenset(), web.region.clock.now)
+    assert (len(web.vms), found.removed) == (24, 0)
