@@ -397,6 +397,23 @@ def drained_while_unhealthy(*broken: str, **spec: Any) -> ClosingFleet:
     return web
 
 
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_meltdown_undoes_drain_of_repair(go_on: str) -> None:
+    """A VM that a meltdown keeps after repair has drained it gets `Cancel`, so the whole fleet serves again when the outage ends."""
+    web = ClosingFleet(repair={"graceMinutes": 2, "actions": ["Replace"]})
+    outage = [
+        HealthFault(vm(serial), until=web.region.clock.elapsed + 3600) for serial in (1, 2, 3)
+    ]
+    web.region.add(outage[0])
+    web.until(lambda: web.sent("drain"))
+    for fault in outage[1:]:
+        web.region.add(fault)
+    getattr(web, go_on)(50)
+    assert web.stalled == "Meltdown"
+    getattr(web, go_on)(40)
+    assert (web.serving, web.last.converged) == ({vm(1), vm(2), vm(3)}, True)
+
+
 def test_cancelled_drain_ends_no_meltdown() -> None:
     """An unhealthy VM whose drain is cancelled still counts towards the meltdown that keeps the others."""
     web = drained_while_unhealthy(vm(1), vm(2), vm(3), replicas=10)
