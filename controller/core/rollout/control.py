@@ -144,7 +144,7 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
     match command:
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
-        case Command.UNDO if _is_only_restart(progress) and progress.was_good_untried:
+        case Command.UNDO if _is_only_restart(progress) and progress.is_new:
             return wave_turn.as_untried(context, pool, progress)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1

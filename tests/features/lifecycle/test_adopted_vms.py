@@ -184,6 +184,19 @@ def test_no_rollback_to_unused_template() -> None:
     assert (web.images, "RolledBack" in web.states) == ({NEW: 3}, False)
 
 
+def test_undone_restart_proves_no_template() -> None:
+    """If the restart of adopted VMs is undone before a new VM has served, their rollout is not done."""
+    web = adopted()
+    web.region.add(BadTemplate(image=BROKEN))
+    web.edit(BROKEN, adoptionPolicy="Replace")
+    web.one_pass()
+    web.command("restart")
+    web.until(lambda: web.sent("create"))
+    web.command("undo")
+    web.run(60)
+    assert ("Done" in web.states, web.serving) == (False, set(NAMES))
+
+
 def test_untried_edit_is_not_proven() -> None:
     """An edit that reaches no VM, because all are adopted and stay, is still rolled back when later VMs fail with it."""
     web = adopted()
