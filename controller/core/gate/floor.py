@@ -15,6 +15,7 @@ from controller.core.gate.counts import ServingCounts
 from controller.core.gate.proposal import WORK, Kind
 from controller.core.model.availability import Answer, depends_on_unknown_power
 from controller.core.model.reasons import Blocked, Prevented, Reason
+from controller.core.protection.approvals import is_scale_in_unapproved
 from controller.core.stateful.names import has_surplus_slot
 from controller.spec.values import Action
 
@@ -51,7 +52,8 @@ def least(ledger: Ledger, proposal: Proposal, pool: str | None, answer: Answer) 
         return max(1, wanted - proposal.early) if pool is None and proposal.early else wanted
     allowed = may_be_missing(ledger, proposal, pool)
     if not needs_substitute(ledger.context, proposal.reason, proposal.action):
-        return max(1, wanted - allowed)
+        is_emptied = not wanted and not is_scale_in_unapproved(ledger.context)
+        return 0 if is_emptied else max(1, wanted - allowed)
     early = 0 if proposal.reason in _SUCCESSOR_FIRST else proposal.early
     # The last one that serves goes first only if the spec allows that all are missing.
     last = 0 if allowed >= _as_in_spec(ledger, pool) else min(1, wanted)

@@ -476,3 +476,13 @@ def test_quarantine_takes_no_free_place(number: int) -> None:
     web.converge()
     assert [member.name for member in web.last.observed.quarantined] == [vm(number)]
     assert web.sent("create", "delete") == []
+
+
+@pytest.mark.parametrize("others", [0, 1])
+def test_quarantine_in_emptied_pool(others: int) -> None:
+    """The last VM of a pool that wants none goes into the quarantine that was requested before the edit."""
+    web = RunningFleet(**pools(steady=2, burst=others), drain={"timeoutMinutes": 1})
+    request_quarantine(web, vm(1), hours=48)
+    web.edit(**pools(steady=0, burst=others))
+    web.converge(minutes=30)
+    assert (web.kinds(vm(1)), web.names("delete")) == (["drain"], [vm(2)])
