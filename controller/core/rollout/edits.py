@@ -228,7 +228,7 @@ def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int
 def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, str]:
     """Return the digest of the template and sizes to return to if the next rollout fails, and the version of its image."""
     target, good = (progress.target, progress.image), (progress.good, progress.good_image)
-    if progress.baseline and members.are_all_adopted(context, pool):
+    if progress.baseline and _has_only_adopted_proof(context, pool, progress):
         # An imported template only describes VMs. None was created from it, and it may lack what a new one needs.
         return "", ""
     if progress.state is State.DONE:
@@ -242,6 +242,13 @@ def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tup
     has_passed = progress.step >= len(context.fleet.update.steps) and not progress.has_failed
     is_proven = has_passed and serving[progress.target] > serving[progress.good]
     return target if is_proven else good
+
+
+def _has_only_adopted_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+    """Whether all VMs of a pool are adopted, apart from those that have yet to serve with an untried template."""
+    own = (vm for vm in members.with_untagged(context, pool) if not vm.adopted)
+    is_unproven = progress.is_untried and not any(members.is_healthy(context, vm) for vm in own)
+    return is_unproven or members.are_all_adopted(context, pool)
 
 
 def _serving_by_version(context: PlanningContext, pool: Pool, progress: Progress) -> Counter[str]:

@@ -197,6 +197,23 @@ def test_undone_restart_proves_no_template() -> None:
     assert ("Done" in web.states, web.serving) == (False, set(NAMES))
 
 
+@pytest.mark.parametrize("next_image", [BROKEN, NEW])
+def test_undone_restart_leaves_no_rollback_target(next_image: str) -> None:
+    """After an undone restart of adopted VMs, a failing rollout still pauses and returns to no template that has never served."""
+    web = adopted()
+    web.region.add(BadTemplate(image=BROKEN))
+    web.region.add(BadTemplate(image=NEW))
+    web.edit(BROKEN, adoptionPolicy="Replace")
+    web.one_pass()
+    web.command("restart")
+    web.run(3)
+    web.command("undo")
+    web.run(2)
+    web.edit(next_image)
+    web.run(40)
+    assert (web.rollout.state, web.serving) == ("Paused", set(NAMES))
+
+
 def test_untried_edit_is_not_proven() -> None:
     """An edit that reaches no VM, because all are adopted and stay, is still rolled back when later VMs fail with it."""
     web = adopted()
