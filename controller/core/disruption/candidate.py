@@ -31,7 +31,7 @@ class Effect(IntEnum):
     DELAYS = 1
     """It does not begin. What has begun is completed."""
     HALTS = 2
-    """It does not continue either, unless the VM is already out of service."""
+    """It does not continue either, unless the VM is already out of service: see ``Candidate.is_stopped``."""
     FORBIDS = 3
     """A drain is undone, too."""
     RESTS = 4
@@ -69,6 +69,19 @@ class Candidate:
         if obstacle is None or effect <= self.effect:
             return self
         return replace(self, obstacle=obstacle, effect=effect, needs_person=needs_person)
+
+    def is_stopped(self, *, is_out: bool) -> bool:
+        """Whether the obstacle stops work that has begun. ``is_out``: the VM is out of service.
+
+        A VM that repair has given up and may not delete comes back: its drain hooks would hide that it has recovered.
+        """
+        is_completed = is_out and not self.is_given_up
+        return self.effect >= (Effect.FORBIDS if is_completed else Effect.HALTS)
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether a repair has no attempt left but to replace the VM."""
+        return self.reason is Reason.UNHEALTHY and self.action is Action.REPLACE
 
     @property
     def is_forbidden_request(self) -> bool:

@@ -99,14 +99,9 @@ class Outcomes:
         self.carry_out(one, state)
         if state.waits is None:
             self.add(one, replace(record, restoring=False), stage, waits)
-        elif waits and state.calls and _is_given_up(one):
+        elif waits and state.calls and one.is_given_up:
             # The hook of a dead VM may never be done, which must not hide what its replacement waits for.
             self.add(one, record, stage, waits)
         else:
             is_off = state.waits.reason is Prevented.SWITCHED_OFF
             self.add(one, record, Stage.RESTING if is_off else Stage.RESTORING, state.waits)
-
-
-def _is_given_up(one: Candidate) -> bool:
-    """Whether a repair has no attempt left but to replace a VM."""
-    return one.reason is Reason.UNHEALTHY and one.action is Action.REPLACE

@@ -246,15 +246,9 @@ class _Advancer:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""
         is_start = work.record.action is Action.START
         is_out = is_under_way(self._context, work.member, work.record)
-        is_completed = is_out and not is_start and not self._stays_undeleted(work)
-        if work.candidate.effect >= (Effect.FORBIDS if is_completed else Effect.HALTS):
+        if work.candidate.is_stopped(is_out=is_out and not is_start):
             return work.candidate.obstacle
         return None if is_start else self.gate.admit(self._proposal(work))
-
-    def _stays_undeleted(self, work: Work) -> bool:
-        """Whether a guard would keep a replaced VM after its drain. Its hooks would then hide that it, and its fleet, have recovered."""
-        is_replaced = work.record.action is Action.REPLACE
-        return is_replaced and self.gate.refusal(self._deletion(work)) is not None
 
     def _drain_and_act(self, work: Work) -> None:
         context, one, record, outcomes = self._context, work.candidate, work.record, self._outcomes
@@ -297,17 +291,14 @@ class _Advancer:
             return False
         return keep_failed(self._context, self._outcomes.draft, work.member)
 
-    def _deletion(self, work: Work) -> Proposal:
-        one, successor = work.candidate, successors(self._context).get(work.member.name)
+    def _delete(self, work: Work) -> None:
+        one, outcomes, name = work.candidate, self._outcomes, work.member.name
+        successor = successors(self._context).get(name)
         why = one.why + (f"; {successor} replaces it" if successor else "")
         why += slot_words(self._context.fleet, one.member.instance)
         # The limits on inferred deletions count in the pass that deletes, however many passes the drain took.
         kind = Kind.INFERRED | Kind.SYMPTOM if one.reason is Reason.UNHEALTHY else Kind.DECIDED
-        return Proposal(one.member, kind, one.reason, why)
-
-    def _delete(self, work: Work) -> None:
-        one, outcomes, name = work.candidate, self._outcomes, work.member.name
-        deletion = self._deletion(work)
+        deletion = Proposal(one.member, kind, one.reason, why)
         if limit := self.gate.admit(deletion):
             outcomes.add(one, work.record, Stage.MARKED, limit)
         elif self._is_kept(work):

@@ -52,6 +52,7 @@ def least(ledger: Ledger, proposal: Proposal, pool: str | None, answer: Answer) 
         return max(1, wanted - proposal.early) if pool is None and proposal.early else wanted
     allowed = may_be_missing(ledger, proposal, pool)
     if not needs_substitute(ledger.context, proposal.reason, proposal.action):
+        # The last VM stays in service, unless none is wanted. An edit that awaits its approval may be a mistake.
         is_emptied = not wanted and not is_scale_in_unapproved(ledger.context)
         return 0 if is_emptied else max(1, wanted - allowed)
     early = 0 if proposal.reason in _SUCCESSOR_FIRST else proposal.early

@@ -145,6 +145,7 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
         case Command.UNDO if _is_only_restart(progress) and progress.is_new:
+            # No VM is known to work with the template, and a rollout that is done would prove it.
             return wave_turn.as_untried(context, pool, progress)
         case Command.UNDO if _is_only_restart(progress):
             passed = len(context.fleet.update.steps) + 1
