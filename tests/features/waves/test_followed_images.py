@@ -198,8 +198,9 @@ def test_rollback_whose_drained_vm_goes(removal: str) -> None:
 
 
 def test_rollback_whose_vm_has_shut_down() -> None:
-    """A rollback that waits only for a stopped VM is not stalled if repair will start that VM."""
+    """A rollback that waits only for a VM which is stopping or stopped is not stalled if repair will start that VM."""
     web, new = _with_one_new_vm(repair={})
+    web.pass_seconds = 20
     web.by_hand(new, PowerOperation.POWER_OFF)
     web.edit(update=_following(minAgeDays=0, skip=[V1]))
     assert _stalls_until(web, lambda: web.last.converged) == {None}
