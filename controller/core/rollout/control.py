@@ -144,10 +144,10 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
     match command:
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
-        case Command.UNDO if _is_only_restart(progress) and progress.is_new:
-            # No VM is known to work with the template, and a rollout that is done would prove it.
-            return wave_turn.as_untried(context, pool, progress)
         case Command.UNDO if _is_only_restart(progress):
+            if progress.was_good_untried or not progress.good:
+                # No VM is known to work with the template, and a rollout that is done would prove it.
+                return wave_turn.as_untried(context, pool, progress)
             passed = len(context.fleet.update.steps) + 1
             image = progress.image or progress.good_image
             return replace(
