@@ -14,6 +14,7 @@ from controller.core.rollout import (
     failures,
     followed_images,
     former_pools,
+    members,
     steps,
     wave_turn,
 )
@@ -145,14 +146,7 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
         case Command.PAUSE | Command.RESUME:
             return _with_pause(progress, command)
         case Command.UNDO if _is_only_restart(progress):
-            if progress.was_good_untried or not progress.good:
-                # No VM is known to work with the template, and a rollout that is done would prove it.
-                return wave_turn.as_untried(context, pool, progress)
-            passed = len(context.fleet.update.steps) + 1
-            image = progress.image or progress.good_image
-            return replace(
-                progress, state=State.DONE, oldest=0, step=passed, serving_since=None, image=image
-            )
+            return _without_restart(context, pool, progress)
         case Command.UNDO:
             return replace(failures.rolled_back(context, progress), is_undone=True)
         case Command.PROMOTE:
@@ -161,6 +155,19 @@ def _after(context: PlanningContext, pool: Pool, progress: Progress, command: Co
             return steps.next_step(context.fleet, pool, progress) if is_ended else progress
         case Command.RESTART:
             return _restarted(context, pool, progress)
+
+
+def _without_restart(context: PlanningContext, pool: Pool, progress: Progress) -> Progress:
+    """End a restart. If it has interrupted the rollout of an edit that has nothing to return to, that one goes on."""
+    ended = replace(progress, oldest=0, serving_since=None)
+    if not progress.good and members.outdated(context, pool, ended):
+        return ended
+    if progress.was_good_untried or not progress.good:
+        # No VM is known to work with the template, and a rollout that is done would prove it.
+        return wave_turn.as_untried(context, pool, progress)
+    passed = len(context.fleet.update.steps) + 1
+    image = progress.image or progress.good_image
+    return replace(ended, state=State.DONE, step=passed, image=image)
 
 
 def _with_pause(progress: Progress, command: Command) -> Progress:

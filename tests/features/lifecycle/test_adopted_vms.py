@@ -214,6 +214,21 @@ def test_undone_restart_leaves_no_rollback_target(next_image: str) -> None:
     assert (web.rollout.state, web.serving) == ("Paused", set(NAMES))
 
 
+def test_undone_restart_keeps_the_edit() -> None:
+    """Undoing a restart in a pool without a proven template leaves no VM with the template that an edit has given up."""
+    web = adopted(update=quick(steps=[{"members": "100%", "bakeMinutes": 30}]))
+    web.edit(NEW, adoptionPolicy="Replace")
+    web.until(lambda: web.images[NEW] == 3)
+    web.run(5)
+    web.edit(OLD)
+    web.one_pass()
+    web.command("restart")
+    web.one_pass()
+    web.command("undo")
+    web.converge()
+    assert web.images == {OLD: 3}
+
+
 def test_untried_edit_is_not_proven() -> None:
     """An edit that reaches no VM, because all are adopted and stay, is still rolled back when later VMs fail with it."""
     web = adopted()
