@@ -31,7 +31,7 @@ class Effect(IntEnum):
     DELAYS = 1
     """It does not begin. What has begun is completed."""
     HALTS = 2
-    """It does not continue either, unless the VM is already out of service: see ``Candidate.is_stopped``."""
+    """It does not continue either, unless the VM is already out of service: see ``Candidate.must_halt``."""
     FORBIDS = 3
     """A drain is undone, too."""
     RESTS = 4
@@ -70,7 +70,7 @@ class Candidate:
             return self
         return replace(self, obstacle=obstacle, effect=effect, needs_person=needs_person)
 
-    def is_stopped(self, *, is_out: bool) -> bool:
+    def must_halt(self, *, is_out: bool) -> bool:
         """Whether the obstacle stops work that has begun. ``is_out``: the VM is out of service.
 
         A VM that repair has given up and may not delete comes back: its drain hooks would hide that it has recovered.

@@ -63,14 +63,14 @@ def find_stopped(context: PlanningContext) -> Iterator[Candidate]:
     for member in context.by_phase.active:
         record = records.get(member.name)
         own = record if record and record.reason is Reason.STOPPED else None
-        if not _has_shut_down(context, member) or member.is_exempt(context.fleet):
+        if not _is_stopped_when_due(context, member) or member.is_exempt(context.fleet):
             if own and (recent := _after_attempt(context, member, own)):
                 yield recent
         elif context.availability[member.name].phase is Phase.STOPPED:
             yield _start_once(context, member, own)
 
 
-def _has_shut_down(context: PlanningContext, member: Member) -> bool:
+def _is_stopped_when_due(context: PlanningContext, member: Member) -> bool:
     """Whether a VM is stopped, or may be by the end of its grace period. Other work that waits for it is then not stalled."""
     power = member.instance.power_state
     is_about_to = power is PowerState.STOPPING and context.now < _due(context, member)

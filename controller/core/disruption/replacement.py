@@ -246,7 +246,7 @@ class _Advancer:
         """Return why a VM has to serve, or to serve again; None if the gate has admitted it."""
         is_start = work.record.action is Action.START
         is_out = is_under_way(self._context, work.member, work.record)
-        if work.candidate.is_stopped(is_out=is_out and not is_start):
+        if work.candidate.must_halt(is_out=is_out and not is_start):
             return work.candidate.obstacle
         return None if is_start else self.gate.admit(self._proposal(work))
 

@@ -56,7 +56,7 @@ def can_proceed(context: PlanningContext, candidate: Candidate) -> bool:
     record = present_records(context).get(candidate.member.name)
     if record is None or not candidate.has_begun(record):
         return candidate.effect is Effect.NONE
-    return not candidate.is_stopped(is_out=is_under_way(context, candidate.member, record))
+    return not candidate.must_halt(is_out=is_under_way(context, candidate.member, record))
 
 
 def within_steps(

@@ -107,7 +107,7 @@ def waits_for_others(context: PlanningContext) -> bool:
 
 
 def _is_only_restart(progress: Progress) -> bool:
-    """Whether a rollout is running that changes neither template nor image, so that undoing it means ending it."""
+    """Whether a restart is running with no other template or image to return to, so that undoing it means ending it."""
     return progress.state is State.ROLLING and progress.oldest > 0 and not progress.has_earlier
 
 

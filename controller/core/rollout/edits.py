@@ -228,7 +228,7 @@ def older_below(context: PlanningContext, pool: Pool, progress: Progress) -> int
 def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tuple[str, str]:
     """Return the digest of the template and sizes to return to if the next rollout fails, and the version of its image."""
     target, good = (progress.target, progress.image), (progress.good, progress.good_image)
-    if progress.baseline and _has_only_adopted_proof(context, pool, progress):
+    if progress.baseline and _lacks_own_proof(context, pool, progress):
         # An imported template only describes VMs. None was created from it, and it may lack what a new one needs.
         return "", ""
     if progress.state is State.DONE:
@@ -244,7 +244,7 @@ def last_proven(context: PlanningContext, pool: Pool, progress: Progress) -> tup
     return target if is_proven else good
 
 
-def _has_only_adopted_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
+def _lacks_own_proof(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
     """Whether all VMs of a pool are adopted, apart from those that have yet to serve with an untried template."""
     own = (vm for vm in members.with_untagged(context, pool) if not vm.adopted)
     is_unproven = progress.is_untried and not any(members.is_healthy(context, vm) for vm in own)

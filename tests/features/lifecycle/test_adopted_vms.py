@@ -197,19 +197,15 @@ def test_undone_restart_proves_no_template() -> None:
     assert ("Done" in web.states, web.serving) == (False, set(NAMES))
 
 
-@pytest.mark.parametrize("next_image", [BROKEN, NEW])
-def test_undone_restart_leaves_no_rollback_target(next_image: str) -> None:
-    """After an undone restart of adopted VMs, a failing rollout still pauses and returns to no template that has never served."""
-    web = adopted()
+def test_undone_restart_leaves_no_rollback_target() -> None:
+    """The unhealthy successor that an undone restart of adopted VMs leaves behind does not make its template the one to return to."""
+    web = adopted(adoptionPolicy="Replace")
     web.region.add(BadTemplate(image=BROKEN))
-    web.region.add(BadTemplate(image=NEW))
-    web.edit(BROKEN, adoptionPolicy="Replace")
-    web.one_pass()
     web.command("restart")
-    web.run(3)
+    web.until(lambda: web.sent("create"))
+    web.region.make_unhealthy(web.names("create")[0])
     web.command("undo")
-    web.run(2)
-    web.edit(next_image)
+    web.edit(BROKEN)
     web.run(40)
     assert (web.rollout.state, web.serving) == ("Paused", set(NAMES))
 
