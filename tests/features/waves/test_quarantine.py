@@ -486,3 +486,14 @@ def test_quarantine_in_emptied_pool(others: int) -> None:
     web.edit(**pools(steady=0, burst=others))
     web.converge(minutes=30)
     assert (web.kinds(vm(1)), web.names("delete")) == (["drain"], [vm(2)])
+
+
+def test_unapproved_edit_keeps_last_vm() -> None:
+    """While the edit that empties a pool awaits its approval, its last VM that serves does not go into quarantine."""
+    web = RunningFleet(replicas=12, drain={"timeoutMinutes": 1})
+    request_quarantine(web, vm(1), hours=48)
+    for serial in range(2, 13):
+        web.region.make_unhealthy(vm(serial))
+    web.edit(replicas=0)
+    web.run(15)
+    assert (web.stalled, web.serving) == ("ApprovalNeeded", {vm(1)})
