@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 
 from controller.core.disruption import disruption_records
 from controller.core.model.availability import Answer
+from controller.core.model.reasons import Reason
 from controller.core.model.serials import serial_of
-from controller.core.model.tags import created_from
+from controller.core.model.tags import REPLACES, created_from
 from controller.core.rollout import adopted, image_history, versions
 from controller.core.rollout.progress import State
 from controller.spec.values import Direction
@@ -137,9 +138,7 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
     def find(facts: PlanningContext) -> Sequence[Member]:
         wanted, members = wanted_version(facts, pool, progress), active(facts, pool)
         if wanted is None:
-            return [
-                member for member in members if is_updated(pool, member) or is_half_changed(member)
-            ]
+            return _lacking_unknown_template(facts, pool, progress)
         differing = (
             member
             for member in members
@@ -155,6 +154,35 @@ def outdated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequen
         ]
 
     return context.cached((outdated, *identity(pool, progress)), find)
+
+
+def _lacking_unknown_template(
+    context: PlanningContext, pool: Pool, progress: Progress
+) -> Sequence[Member]:
+    """Return the VMs that a rollback changes, as far as a process can tell that does not have the earlier template.
+
+    For a VM from an edit in between, the tags of other VMs show it, or the mark of a process that has the template.
+    """
+    present = active(context, pool)
+    proven = versions.find_in_tags(present, pool.sizes, progress.good)
+    # A VM with such a successor was marked by the rollout, not by its rollback.
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in present if is_updated(pool, vm)}
+
+    def is_from_between(member: Member) -> bool:
+        record = context.disruption_records.get(member.name)
+        is_marked = record is not None and record.reason is Reason.DRIFTED
+        if proven is None:
+            return is_marked and not member.adopted and member.name not in succeeded
+        if not (member.owned and is_outdated(proven, member)):
+            return False
+        may_be_resized = created_from(proven.template, member.fingerprint)
+        return is_marked or not (
+            may_be_resized or _is_only_reported(context, pool, progress, member)
+        )
+
+    return [
+        vm for vm in present if is_updated(pool, vm) or is_half_changed(vm) or is_from_between(vm)
+    ]
 
 
 def is_half_changed(member: Member) -> bool:

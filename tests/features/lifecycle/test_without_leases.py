@@ -159,6 +159,57 @@ def test_failed_rollout_is_rolled_back(seed: int, *, are_daemons: bool) -> None:
     assert (web.images, web.disruption_records) == ({OLD: 2}, {})
 
 
+TWO_SIZES = ["Standard_D2s_v5", "Standard_D2as_v5"]
+"""No VM gets the second, so after an edit of the sizes, tags do not show which template was proven."""
+
+
+def _undone_after_two_edits(**second_edit: Any) -> RunningFleet:
+    """Return a fleet that goes back after a second edit. The first had reached one of its two VMs."""
+    update = quick(0, steps=[{"members": 1, "bakeMinutes": 60}])
+    web = RunningFleet(replicas=2, update=update, sizes=TWO_SIZES)
+    web.edit("1.5.0")
+    web.run(10)
+    web.command("pause")
+    web.edit(NEW, **second_edit)
+    web.one_pass()
+    web.command("undo")
+    assert web.images == {OLD: 1, "1.5.0": 1}
+    return web
+
+
+def _lose_templates(web: RunningFleet) -> None:
+    web.services = replace(web.services, templates=MemoryTemplateStore())
+    web.new_process()
+
+
+@pytest.mark.parametrize("sizes", [TWO_SIZES, ["Standard_D4s_v5"]])
+def test_rollback_of_two_edits_ends(sizes: list[str]) -> None:
+    """The process without the earlier template keeps the other's mark on a VM from the first of two edits."""
+    web = _undone_after_two_edits(sizes=sizes)
+    run(web, two(web, 0, are_daemons=True), 0, minutes=25)
+    assert (web.images, web.disruption_records) == ({OLD: 2}, {})
+
+
+def test_rollback_of_two_edits_lacks_template() -> None:
+    """A rollback whose template is lost says so, if only a VM from the first of two edits is left to change."""
+    web = _undone_after_two_edits()
+    _lose_templates(web)
+    web.run(20)
+    assert web.plan.rolling == (vm(3),)
+    assert "the earlier template is not stored here" in web.said
+
+
+def test_undone_rollout_needs_no_template() -> None:
+    """A rollout of other sizes is undone before it has deleted a VM: its new VM goes, although the earlier template is lost."""
+    web = RunningFleet(replicas=2, update=quick(), sizes=TWO_SIZES)
+    web.edit(NEW, sizes=["Standard_D4s_v5"])
+    web.until(lambda: web.sent("create"))
+    web.command("undo")
+    _lose_templates(web)
+    web.run(20)
+    assert (web.images, web.disruption_records) == ({OLD: 2}, {})
+
+
 def _undone_with_drains() -> RunningFleet:
     web = RunningFleet(replicas=2, update=quick(0), drain={"timeoutMinutes": 1})
     web.edit(NEW)
@@ -210,8 +261,7 @@ def test_no_deletion_without_earlier_template() -> None:
     web.until(lambda: len(web.sent("drain")) == 2)
     web.run(1)
 
-    web.services = replace(web.services, templates=MemoryTemplateStore())
-    web.new_process()
+    _lose_templates(web)
     busy.clear()
     web.run(20)
 
@@ -566,8 +616,7 @@ def lose_template_of_reimage() -> RunningFleet:
     web.missing = 1
     web.ask(vm(1), action=Action.REIMAGE)
     web.until(lambda: web.sent("drain"))
-    web.services = replace(web.services, templates=MemoryTemplateStore())
-    web.new_process()
+    _lose_templates(web)
     return web
 
 
