@@ -6,7 +6,9 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from controller.core.model.tags import IMAGES, ROLLOUT
+from controller.core.disruption import disruption_records
+from controller.core.model.reasons import Reason
+from controller.core.model.tags import IMAGES, LEAVING, REPLACES, ROLLOUT
 from controller.core.protection import adopted_commands
 from controller.core.rollout import (
     advance,
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.model.observed import Member
     from controller.spec.values import Pool
 
 
@@ -47,7 +50,25 @@ def tags_after_command(
     if context.fleet.update.image and any(progress.has_failed for progress in after.values()):
         # Any command can store a rollback. An edit or a later version may end that before a pass has recorded the failed version.
         found[IMAGES] = followed_images.new_tag_value(context, after)
+    if command is Command.UNDO and (marked := _only_marked(context, pool_name)):
+        # A process without the earlier template would take these marks for those of the rollback.
+        records = disruption_records.read_records(context.observed)
+        kept = disruption_records.withdraw(records, marked)
+        found[LEAVING] = disruption_records.format_records(kept)
     return found
+
+
+def _only_marked(context: PlanningContext, pool_name: str | None) -> list[Member]:
+    """Return the VMs that the rollouts to undo have marked, and for which nothing has been done yet."""
+    chosen, present = pools_for(context, Command.UNDO, pool_name), context.by_phase.active
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in present}
+    return [
+        vm
+        for vm in present
+        if context.pools[vm.name].name in chosen and vm.name not in succeeded
+        if (record := context.disruption_records.get(vm.name))
+        if record.reason is Reason.DRIFTED and not (record.has_no_traffic or record.acted_at)
+    ]
 
 
 def after_command(context: PlanningContext, command: Command, pool_name: str | None = None) -> str:

@@ -165,8 +165,9 @@ def _lacking_unknown_template(
     """
     present = active(context, pool)
     proven = versions.find_in_tags(present, pool.sizes, progress.good)
-    # A VM with such a successor was marked by the rollout, not by its rollback.
-    succeeded = {vm.instance.tags.get(REPLACES) for vm in present if is_updated(pool, vm)}
+    # A VM with such a successor was marked by the rollout, not by its rollback. `undo` removes the marks that have none.
+    earlier = (vm for vm in present if is_updated(pool, vm) or not was_created(vm, progress))
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in earlier}
 
     def is_from_between(member: Member) -> bool:
         record = context.disruption_records.get(member.name)

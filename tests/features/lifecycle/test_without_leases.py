@@ -21,6 +21,7 @@ from controller.spec.values import Action, Controller
 from providers.base import Health, PowerOperation, ProvisioningState
 from providers.errors import OutcomeUnknown, Transient
 from providers.middleware import Call, Middleware
+from providers.operations import SingleDelete
 from providers.simulated.world.scenario import BadTemplate
 from tests.engine.altered_provider import TurnTakingProvider
 from tests.engine.audit.trails import a_trail
@@ -207,6 +208,40 @@ def test_undone_rollout_needs_no_template() -> None:
     web.command("undo")
     _lose_templates(web)
     web.run(20)
+    assert (web.images, web.disruption_records) == ({OLD: 2}, {})
+
+
+@pytest.mark.parametrize("is_edited_again", [False, True])
+def test_mark_of_undone_rollout_goes(*, is_edited_again: bool) -> None:
+    """A VM with the proven template loses the rollout's mark, also if it has no successor, or one from an edit in between."""
+    web = RunningFleet(replicas=2, update=quick(), sizes=TWO_SIZES)
+    web.edit(NEW, sizes=["Standard_D4s_v5"])
+    web.until(lambda: web.disruption_records)
+    if is_edited_again:
+        web.until(lambda: web.sent("create"))
+        web.edit("3.0.0")
+        web.one_pass()
+    web.command("undo")
+    _lose_templates(web)
+    web.run(20)
+    assert (web.images, web.disruption_records, web.stalled) == ({OLD: 2}, {}, "RolledBack")
+
+
+def test_rollback_without_a_proven_vm_ends() -> None:
+    """The process without the earlier template keeps the other's marks if all VMs are from the first of two edits."""
+    update = quick(0, steps=[{"members": "100%", "bakeMinutes": 60}])
+    web = RunningFleet(replicas=2, update=update, sizes=TWO_SIZES)
+    web.edit("1.5.0")
+    web.run(20)
+    for name in [name for name, one in web.vms.items() if one.image_version == OLD]:
+        web.by_hand(name, SingleDelete())
+    web.run(8)
+    web.command("pause")
+    web.edit(NEW, sizes=["Standard_D4s_v5"])
+    web.one_pass()
+    web.command("undo")
+    assert web.images == {"1.5.0": 2}
+    run(web, two(web, 0, are_daemons=True), 0, minutes=30)
     assert (web.images, web.disruption_records) == ({OLD: 2}, {})
 
 
