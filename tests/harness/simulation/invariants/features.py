@@ -381,6 +381,10 @@ def large_edits_are_approved(
         specs = world.specs_of(change.ref)
         since = dropwhile(lambda spec: not list(_last_approved([spec], moments[0])), specs)
         had = min(had, max((sum(map(_left_by_edit, spec.pools)) for spec in since), default=had))
+    # Old VMs count as the number for which they may give way. The fleet's own VMs count in full.
+    for worth in _approved_for_old_vms(world.specs_of(change.ref), moments[0]):
+        own = min(_in_place(replace(moment, old_vms={}), added) for moment in moments)
+        had = min(had, max(own, worth))
     if is_large_edit(had, left):
         yield f"{change.names} go without an approval, for an edit from {had} VMs to {left}"
 
@@ -407,6 +411,13 @@ def _last_approved(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
     for spec in specs:
         if any(approval_tokens.is_token_of(spec, token) for token in latest):
             yield sum(map(_left_by_edit, spec.pools))
+
+
+def _approved_for_old_vms(specs: Iterable[Fleet], moment: Moment) -> Iterator[int]:
+    """Yield the count to which a migration was approved, or the higher one that a pass has recorded since."""
+    if accepted := moment.set_tags.get(tags.MIGRATION_ACCEPTED):
+        recorded = int(accepted.split("/")[2])
+        yield from (max(count, recorded) for count in _last_approved(specs, moment))
 
 
 def _left_by_edit(pool: Pool) -> int:
