@@ -116,6 +116,7 @@ class Decisions:
         sources: What the new VMs of pools with a rollout are created from, by pool name.
         awaited: The successors whose places must keep the promises of the spec.
         avoided: The domains that get no new VM, by pool name.
+        in_base: VMs that get a successor beyond the count of their pool, to keep ``baseRegular``.
     """
 
     undeleted_failures: tuple[Member, ...] = ()
@@ -123,6 +124,7 @@ class Decisions:
     sources: Mapping[str, Source] = field(default_factory=dict)
     awaited: Awaited | None = None
     avoided: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    in_base: tuple[Member, ...] = ()
 
 
 UNDECIDED = Decisions()

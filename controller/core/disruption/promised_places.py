@@ -84,9 +84,7 @@ def obstacle(context: PlanningContext, member: Member, reason: Reason) -> Blocke
     pool, origin = _place(context, member)
     if member.name in _successors(context):
         return _weakened_by_successors(context).get(member.name)
-    # No move restores ``baseRegular``, so a drained VM of that base still waits for the scale-in.
-    may_go_first = is_kept_drained(context, member) and not _is_needed_for_base(context, member)
-    if context.health[member.name] is not Answer.YES or may_go_first:
+    if context.health[member.name] is not Answer.YES or is_kept_drained(context, member):
         found = _weakened_by_helper(context, member) or _without_surge(context, member, reason)
         # No scale-in will come first: the floor keeps the VMs that serve while this one may not.
         if found or _surplus(context, context.pools[member.name]):
@@ -196,7 +194,12 @@ def obstacle_to_deletion(
     )
     if found or not (has_surplus and is_bound(context, member, reason)):
         return found
-    if successor := _successors(context).get(member.name):
+    successor = _successors(context).get(member.name)
+    may_be_refused = successor is None or successor in context.by_phase.creating
+    if may_be_refused and _is_drained_in_base(context, member):
+        words = "another Regular VM must exist first, to keep baseRegular"
+        return Blocked(Prevented.AVAILABILITY, words)
+    if successor:
         return _waits_for_successor(context, member, successor)
     return _needed_in_place(context, member)
 
@@ -487,6 +490,11 @@ def _is_needed_for_base(context: PlanningContext, member: Member) -> bool:
     return is_regular and _shrinks_to_base(context, context.pools[member.name])
 
 
+def _is_drained_in_base(context: PlanningContext, member: Member) -> bool:
+    """Whether a VM needs a successor of its own in spite of a surplus: the floor keeps the Spot VM that would take its place."""
+    return is_kept_drained(context, member) and _is_needed_for_base(context, member)
+
+
 def _shrinks_to_base(context: PlanningContext, pool: Pool) -> bool:
     """Whether a pool has too many VMs even without substitutes, and its scale-in leaves no Regular VM beyond ``baseRegular``."""
     if pool.spot is None:
@@ -519,7 +527,15 @@ def with_replacing(
     Successors that are ``placed_again`` count as not created yet.
     """
     awaited, avoided = _awaited(context, replacing, placed_again), _avoided_domains(context)
-    return replace(decisions, replacing=replacing, awaited=awaited, avoided=avoided)
+    in_base = tuple(
+        vm
+        for vm in (context.by_phase.active if replacing else ())
+        if vm.name in replacing and vm.name in kept_promises.being_replaced(context)
+        if vm.name not in _successors(context) and _is_drained_in_base(context, vm)
+    )
+    return replace(
+        decisions, replacing=replacing, awaited=awaited, avoided=avoided, in_base=in_base
+    )
 
 
 def _awaited(

@@ -244,7 +244,7 @@ def _fleet_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) -
     surge -= len(replaced)
     lost = guard_zone_loss.surplus(fleet, observed, plan).total()
     is_above = bool(plan.creates) and after > fleet.count + max(0, surge) + lost
-    if is_above and not promises.is_move(fleet, observed, plan, fleet.pools[0]):
+    if is_above and not promises.may_exceed_count(fleet, observed, plan, fleet.pools[0]):
         yield f"the fleet would have {after} VMs; the spec wants {fleet.count}"
     scale_ins = (step for step in plan.deletes if step.reason is Reason.SCALE_IN)
     explicit = {one.instance for step in scale_ins for one in step.victims}
@@ -285,7 +285,7 @@ def _pool_counts(fleet: Fleet, observed: Observed, plan: Plan, now: datetime) ->
         )
         after = staying + created[pool.name]
         is_above = created[pool.name] > 0 and after > pool.count + surge[pool.name]
-        if is_above and not promises.is_move(fleet, observed, plan, pool):
+        if is_above and not promises.may_exceed_count(fleet, observed, plan, pool):
             yield f"pool {pool.name} would have {after} VMs; the spec wants {pool.count}"
     unknown = sorted(set(created) - {pool.name for pool in fleet.pools})
     for name in unknown:

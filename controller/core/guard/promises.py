@@ -120,6 +120,25 @@ def _scale_in(fleet: Fleet, vms: Sequence[Member], plan: Plan) -> Iterator[str]:
             yield f"after the scale-in, the loss of one zone would leave {left} VMs; {needed} are needed"
 
 
+def may_exceed_count(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
+    """Whether the new VMs of a pool are needed before its scale-in can go on."""
+    return is_move(fleet, observed, plan, pool) or _is_for_base(observed, plan, pool)
+
+
+def _is_for_base(observed: Observed, plan: Plan, pool: Pool) -> bool:
+    """Whether a pool gets only one VM: the first successor of a marked Regular one, without which it is below ``baseRegular``."""
+    creates = [step for step in plan.creates if step.pool == pool.name]
+    if pool.spot is None or [step.priority for step in creates] != [Priority.REGULAR]:
+        return False
+    vms = [vm for vm in _of_pool(observed.owned, pool) if vm.is_normal]
+    succeeded = {vm.instance.tags.get(REPLACES) for vm in vms}
+    regular = {vm.name for vm in vms if vm.instance.priority is Priority.REGULAR}
+    marked = regular & _marked(observed)
+    return (
+        creates[0].replaces in marked - succeeded and len(regular - marked) < pool.spot.base_regular
+    )
+
+
 def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:
     """Whether a pool gets VMs only in domains that have too few for the promise of its count, so that it may exceed the count."""
     group, vms = None if fleet.quorum else pool, observed.owned

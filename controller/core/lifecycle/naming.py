@@ -66,6 +66,10 @@ def creations(
         # Only the tag of a substitute tells a later scale-in which VMs are surplus.
         substitutes = min(len(marked), _lacking_substitutes(context, pool, active))
         matches = _matches(context, pool, choices.choices, replaced, marked, substitutes)
+        moves = (number for number, choice in enumerate(choices.choices) if choice.is_move)
+        matches.update(
+            zip(moves, context.members_of(pool, context.decisions.in_base), strict=False)
+        )
         for number, choice in enumerate(choices.choices):
             steps.append(_create(context, pool, choice, next(names), matches.get(number)))
     former = former_names(context)
@@ -337,7 +341,7 @@ def _create(
         fault_domain,
         choice.size.name,
         choice.cell.priority,
-        _reason(context, replaced) if replaced else otherwise,
+        _reason(context, replaced) if replaced and not choice.is_move else otherwise,
         f"{choice.why}; it gets the last proven template" if earlier else choice.why,
         choice.runner_up,
         replaces=replaced.name if replaced else None,

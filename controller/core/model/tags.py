@@ -13,7 +13,7 @@ from datetime import MAXYEAR, UTC, datetime, timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from controller.core.model.reasons import REPLACEMENTS
+from controller.core.model.reasons import REPLACEMENTS, Reason
 from controller.spec.values import Hold
 
 if TYPE_CHECKING:
@@ -144,7 +144,7 @@ def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
         FORMER_POOL: step.former_pool,
         SLOT: step.slot,
         NAT_RULES: step.nat_rules,
-        REPLACES: (step.replaces or "") if step.reason in REPLACEMENTS else "",
+        REPLACES: (step.replaces or "") if step.reason in {*REPLACEMENTS, Reason.SCALE_IN} else "",
         SUBSTITUTE_FOR: step.substitute_for,
     }
     return {**fleet.tags, **{name: value for name, value in own.items() if value}}

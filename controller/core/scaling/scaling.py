@@ -373,6 +373,10 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
 def _change(current: _Round, pool: Pool) -> PoolChange:
     members = current.context.members_of(pool, current.active)
     missing = pool.count - len(members) - current.postponed
+    in_base = current.context.members_of(pool, current.context.decisions.in_base)
+    if in_base and len(members) == pool.count:
+        change = _grow_beside_unclaimed(current, pool, 1)
+        return replace(change, placed=_as_moves(change.placed))
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
     present, after = current.context.domains(members), current.after[pool.name]
@@ -410,16 +414,20 @@ def _move_first(current: _Round, shrinking: Pool) -> None:
         new = _grow(replace(current, moves=moves), pool, units)
         # A domain that has enough VMs is not at a cap of the spec.
         reasons = (found for found in new.blocked if found.reason is not Prevented.DOMAIN_CAP)
-        choices = tuple(
-            replace(choice, is_move=True, why=f"the scale-in needs it first; {choice.why}")
-            for choice in (new.placed.choices if new.placed else ())
-        )
         position = [change.pool for change in changes].index(pool)
         changes[position] = replace(
             changes[position],
-            placed=placement.PlacementResult(choices, ()),
+            placed=_as_moves(new.placed),
             blocked=(*changes[position].blocked, *reasons),
         )
+
+
+def _as_moves(placed: PlacementResult | None) -> PlacementResult:
+    choices = tuple(
+        replace(choice, is_move=True, why=f"the scale-in needs it first; {choice.why}")
+        for choice in (placed.choices if placed else ())
+    )
+    return placement.PlacementResult(choices, ())
 
 
 def _grow_beside_unclaimed(current: _Round, pool: Pool, missing: int) -> PoolChange:

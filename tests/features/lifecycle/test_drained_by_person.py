@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
@@ -95,13 +94,37 @@ def test_drained_voter_awaits_its_move() -> None:
     assert web.zones == {"1": 1, "2": 1, "3": 1}
 
 
-def test_drained_vm_keeps_base_regular() -> None:
-    """A surplus Spot VM does not take the place of a drained Regular one that is to be replaced."""
-    web = _drained_by_person(vm(1), replicas=5, spot={"evictionPolicy": "Delete", "baseRegular": 2})
+def _drained_in_base(before: int = 5, after: int = 4, base: int = 2, **spec: Any) -> Web:
+    """Return a Spot fleet that is to shrink, and to replace a Regular VM that a person has drained."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": base}
+    web = _drained_by_person(vm(1), replicas=before, spot=spot, **spec)
+    assert web.vms[vm(1)].priority is Priority.REGULAR
     web.ask(vm(1))
-    web.edit(replicas=4)
-    web.run(30)
-    assert Counter(found.priority for found in web.vms.values())[Priority.REGULAR] == 2
+    web.edit(replicas=after)
+    return web
+
+
+def _regular(web: Web) -> int:
+    return sum(found.priority is Priority.REGULAR for found in web.vms.values())
+
+
+@pytest.mark.parametrize(("before", "after", "base"), [(5, 4, 2), (2, 1, 1), (6, 3, 1)])
+def test_drained_vm_keeps_base_regular(before: int, after: int, base: int) -> None:
+    """A drained Regular VM gets a Regular successor, and then the surplus Spot VMs go."""
+    web = _drained_in_base(before, after, base)
+    web.converge()
+    assert (len(web.vms), _regular(web), len(web.sent("create"))) == (after, base, 1)
+    assert vm(1) not in web.vms
+
+
+def test_drained_vm_awaits_regular_successor() -> None:
+    """A drained VM of the Regular base stays for as long as its successor is refused."""
+    web = _drained_in_base()
+    web.fill("1", "2", "3", minutes=60)
+    web.run(55)
+    assert (web.stalled, web.kinds(vm(1))) == ("Promise", ["drain"])
+    web.converge()
+    assert (len(web.vms), _regular(web)) == (4, 2)
 
 
 def test_drained_vm_awaits_the_approval() -> None:

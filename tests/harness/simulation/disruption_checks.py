@@ -501,6 +501,7 @@ class DisruptionChecker(InvariantChecker):
             more = len(beside) + is_beside * max(2, pool.replicas)
             if reason == "ScaleIn":
                 more += max(_room_for_moves(fleet, pool, at) for at in moments[:-1])
+                more += any(_restores_base(fleet, pool, change, at) for at in moments[:-1])
             found[first_name(pool.name)] = pool.replicas + surge + more
         return found
 
@@ -754,6 +755,18 @@ def _with_misplaced_helper(
             if there > here:
                 return {vm.tags[tags.REPLACES]}
     return set()
+
+
+def _restores_base(fleet: Fleet, pool: Pool, creation: Change, at: Moment) -> bool:
+    """Whether a new Regular VM is for a drained one that ``baseRegular`` needs: docs/concepts/placement.md."""
+    assert isinstance(creation.request, InstanceRequest)
+    replaced = creation.request.tags.get(tags.REPLACES, "")
+    own = (vm for vm in at.members.values() if pool_of(fleet, vm) is pool)
+    regular = {vm.name for vm in own if vm.priority == creation.request.priority == "Regular"}
+    record = at.disruption_records.get(replaced)
+    is_drained = record is not None and record.stays_drained and replaced in regular
+    base = pool.spot.base_regular if pool.spot else 0
+    return is_drained and len((regular & at.proven) - {replaced}) < base
 
 
 def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
