@@ -130,13 +130,12 @@ def _is_for_base(observed: Observed, plan: Plan, pool: Pool) -> bool:
     creates = [step for step in plan.creates if step.pool == pool.name]
     if pool.spot is None or [step.priority for step in creates] != [Priority.REGULAR]:
         return False
-    vms = [vm for vm in _of_pool(observed.owned, pool) if vm.is_normal]
+    replaced = creates[0].replaces
+    vms = [vm for vm in _of_pool(observed.owned, pool) if vm.is_normal or vm.name == replaced]
     succeeded = {vm.instance.tags.get(REPLACES) for vm in vms}
     regular = {vm.name for vm in vms if vm.instance.priority is Priority.REGULAR}
     marked = regular & _marked(observed)
-    return (
-        creates[0].replaces in marked - succeeded and len(regular - marked) < pool.spot.base_regular
-    )
+    return replaced in marked - succeeded and len(regular - marked) < pool.spot.base_regular
 
 
 def is_move(fleet: Fleet, observed: Observed, plan: Plan, pool: Pool) -> bool:

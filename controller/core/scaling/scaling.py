@@ -373,14 +373,16 @@ def _plan_pools(current: _Round) -> list[PoolChange]:
 def _change(current: _Round, pool: Pool) -> PoolChange:
     members = current.context.members_of(pool, current.active)
     missing = pool.count - len(members) - current.postponed
-    in_base = current.context.members_of(pool, current.context.decisions.in_base)
-    if in_base and len(members) == pool.count:
-        change = _grow_beside_unclaimed(current, pool, 1)
-        return replace(change, placed=_as_moves(change.placed))
     if missing > 0:
         return _grow_beside_unclaimed(current, pool, missing)
     present, after = current.context.domains(members), current.after[pool.name]
     change = _shrink(current, pool, -missing) if missing else PoolChange(pool, after, present)
+    in_base = current.context.members_of(pool, current.context.decisions.in_base)
+    if in_base and len(members) >= pool.count and not change.deleted:
+        _count_costs_after_move(current, pool, 1)
+        new = _grow_beside_unclaimed(current, pool, 1)
+        base = change if missing else new
+        return replace(base, placed=_as_moves(new.placed), blocked=(*change.blocked, *new.blocked))
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
         return change
@@ -407,10 +409,7 @@ def _move_first(current: _Round, shrinking: Pool) -> None:
         pool, units = moves.pool, moves.units
         if context.fleet.quorum and (_victims(changes) or _created(changes)):
             return  # Only one voter changes at a time.
-        # For the cost limits, the new VMs take the places of those that the scale-in deletes afterwards.
-        leaving = context.members_of(pool, current.active)[max(0, pool.count - units) :]
-        staying = (member for member in current.active if member not in leaving)
-        current.budget.costs = new_budget(context, staying).costs
+        _count_costs_after_move(current, pool, units)
         new = _grow(replace(current, moves=moves), pool, units)
         # A domain that has enough VMs is not at a cap of the spec.
         reasons = (found for found in new.blocked if found.reason is not Prevented.DOMAIN_CAP)
@@ -420,6 +419,13 @@ def _move_first(current: _Round, shrinking: Pool) -> None:
             placed=_as_moves(new.placed),
             blocked=(*changes[position].blocked, *reasons),
         )
+
+
+def _count_costs_after_move(current: _Round, pool: Pool, units: int) -> None:
+    """For the cost limits, let new VMs take the places of those that the scale-in deletes afterwards."""
+    leaving = current.context.members_of(pool, current.active)[max(0, pool.count - units) :]
+    staying = (member for member in current.active if member not in leaving)
+    current.budget.costs = new_budget(current.context, staying).costs
 
 
 def _as_moves(placed: PlacementResult | None) -> PlacementResult:

@@ -13,10 +13,11 @@ from controller.core.model import tag_values, tags
 from controller.core.plan import observe_context
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
-from providers.base import Health, Priority
+from providers.base import Health, PowerOperation, Priority
 from providers.errors import Transient
 from providers.simulated.world import backend_pools
 from providers.simulated.world.scenario import BadTemplate
+from tests.features.cost.priced import PricedFleet
 from tests.features.lifecycle.test_lifecycle_cases_drains import FailingPool
 from tests.features.lifecycle.test_lifecycle_slot_losses import command
 from tests.features.lifecycle.test_promises import Web
@@ -125,6 +126,48 @@ def test_drained_vm_awaits_regular_successor() -> None:
     assert (web.stalled, web.kinds(vm(1))) == ("Promise", ["drain"])
     web.converge()
     assert (len(web.vms), _regular(web)) == (4, 2)
+
+
+@pytest.mark.parametrize("is_off", [False, True])
+def test_drained_vm_of_the_base_goes_down(*, is_off: bool) -> None:
+    """The guard accepts the successor of a drained VM that has stopped working since it was marked."""
+    web = _drained_in_base()
+    web.one_pass()
+    if is_off:
+        web.by_hand(vm(1), PowerOperation.DEALLOCATE)
+    else:
+        web.region.make_unhealthy(vm(1))
+    web.converge()
+    assert (len(web.vms), _regular(web)) == (4, 2)
+
+
+def test_two_drained_vms_of_the_base() -> None:
+    """Two drained Regular VMs are replaced in turn, although the floor keeps two surplus Spot VMs."""
+    web = _drained_by_person(vm(1), replicas=6, spot={"evictionPolicy": "Delete", "baseRegular": 2})
+    web.missing = 2
+    web.ask(vm(2), action=Action.DRAIN)
+    web.run(8)
+    web.ask(vm(1), vm(2))
+    web.edit(replicas=4)
+    web.missing = 0
+    web.converge()
+    assert (len(web.vms), _regular(web), len(web.sent("create"))) == (4, 2, 2)
+
+
+def test_drained_vm_of_the_base_at_a_cost_limit() -> None:
+    """A cost limit that the smaller fleet meets exactly does not block the Regular successor."""
+    spot = {"evictionPolicy": "Delete", "baseRegular": 2}
+    web = PricedFleet(100, replicas=5, spot=spot, drain={"timeoutMinutes": 2})
+    web.ceiling = lambda: 6
+    web.missing = 1
+    web.ask(vm(1), action=Action.DRAIN)
+    web.run(8)
+    web.ask(vm(1))
+    web.edit(replicas=4)
+    web.limit(2.5)
+    web.missing = 0
+    web.converge()
+    assert sorted(found.priority for found in web.vms.values()) == ["Regular"] * 2 + ["Spot"] * 2
 
 
 def test_drained_vm_awaits_the_approval() -> None:

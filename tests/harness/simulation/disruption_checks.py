@@ -501,7 +501,9 @@ class DisruptionChecker(InvariantChecker):
             more = len(beside) + is_beside * max(2, pool.replicas)
             if reason == "ScaleIn":
                 more += max(_room_for_moves(fleet, pool, at) for at in moments[:-1])
-                more += any(_restores_base(fleet, pool, change, at) for at in moments[:-1])
+                surge = max(
+                    surge, *(_room_for_base(fleet, pool, change, at) for at in moments[:-1])
+                )
             found[first_name(pool.name)] = pool.replicas + surge + more
         return found
 
@@ -757,16 +759,20 @@ def _with_misplaced_helper(
     return set()
 
 
-def _restores_base(fleet: Fleet, pool: Pool, creation: Change, at: Moment) -> bool:
-    """Whether a new Regular VM is for a drained one that ``baseRegular`` needs: docs/concepts/placement.md."""
+def _room_for_base(fleet: Fleet, pool: Pool, creation: Change, at: Moment) -> int:
+    """Allow the first successor of a drained VM that ``baseRegular`` needs, beside one surplus VM that the floor keeps for each drained one."""
     assert isinstance(creation.request, InstanceRequest)
-    replaced = creation.request.tags.get(tags.REPLACES, "")
-    own = (vm for vm in at.members.values() if pool_of(fleet, vm) is pool)
+    own = [vm for vm in at.members.values() if pool_of(fleet, vm) is pool]
+    records = {
+        vm.name: at.disruption_records[vm.name] for vm in own if vm.name in at.disruption_records
+    }
+    drained = {name for name, record in records.items() if record.stays_drained}
+    leaving = {name for name in drained if records[name].asks_for_successor}
     regular = {vm.name for vm in own if vm.priority == creation.request.priority == "Regular"}
-    record = at.disruption_records.get(replaced)
-    is_drained = record is not None and record.stays_drained and replaced in regular
-    base = pool.spot.base_regular if pool.spot else 0
-    return is_drained and len((regular & at.proven) - {replaced}) < base
+    succeeded = {vm.tags.get(tags.REPLACES) for vm in own if vm.name in at.proven}
+    is_successor = creation.request.tags.get(tags.REPLACES) in (leaving & regular) - succeeded
+    lacks_base = pool.spot and len((regular & at.proven) - leaving) < pool.spot.base_regular
+    return len(drained) + 1 if is_successor and lacks_base else 0
 
 
 def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
