@@ -17,7 +17,7 @@ from controller.core.disruption.work import is_kept_drained
 from controller.core.gate import kept_promises
 from controller.core.gate.promises import Promises, moved
 from controller.core.model import tag_values, tags, unavailable_offerings
-from controller.core.model.availability import Answer, Phase
+from controller.core.model.availability import Answer, Phase, is_degraded_since_creation
 from controller.core.model.reasons import Blocked, Prevented, Reason
 from controller.core.model.serials import number_of
 from controller.core.model.topology import for_scale_in
@@ -54,13 +54,25 @@ def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
     """
     is_given_up = member.instance.zone in context.fleet.lost_zones
     is_broken = kept_promises.is_broken(context, member) and not may_be_due_to_hook(context, member)
-    if reason not in _VOLUNTARY or is_given_up or is_broken:
+    if reason not in _VOLUNTARY or is_given_up or is_broken or _has_better_helper(context, member):
         return False
     pool, domain = _place(context, member)
     is_lost = member.name in context.lost or member.name in about_to_be_evicted(context)
     if is_lost or domain in outage.failing_domains(context) or _serves_for_vacancy(context, member):
         return False
     return not _yields_to_second_try(context, pool, domain)
+
+
+def _has_better_helper(context: PlanningContext, member: Member) -> bool:
+    """Whether the creation of a VM has failed, and another serves for it. For the spread alone, both would be kept without end."""
+    is_unproven = context.health[member.name] is not Answer.YES
+    if not (is_unproven and is_degraded_since_creation(member.instance, context.now)):
+        return False
+    own = (
+        vm for vm in context.by_phase.active if vm.instance.tags.get(tags.REPLACES) == member.name
+    )
+    is_served = any(context.health[vm.name] is Answer.YES for vm in own)
+    return is_served and not kept_promises.has_promise(context.fleet)
 
 
 def _serves_for_vacancy(context: PlanningContext, member: Member) -> bool:

@@ -154,7 +154,7 @@ def test_two_drained_vms_of_the_base() -> None:
     assert (len(web.vms), _regular(web), len(web.sent("create"))) == (4, 2, 2)
 
 
-def test_drained_vm_of_the_base_at_a_cost_limit() -> None:
+def test_drained_vm_of_base_at_cost_limit() -> None:
     """A cost limit that the smaller fleet meets exactly does not block the Regular successor."""
     spot = {"evictionPolicy": "Delete", "baseRegular": 2}
     web = PricedFleet(100, replicas=5, spot=spot, drain={"timeoutMinutes": 2})

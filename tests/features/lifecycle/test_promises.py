@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -14,6 +15,8 @@ from controller.core.model.serials import serial_of
 from controller.core.placement.vacated import read_vacated
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation, Priority, TagChange
+from providers.simulated.world.lifecycle import Phase
+from providers.simulated.world.records import Problem
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -639,6 +642,28 @@ def test_silent_voter_keeps_its_zone(is_full: bool) -> None:
     web.converge()
     assert min(request.serving for request in web.sent("delete")) == 3
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_failed_creation_keeps_no_spread() -> None:
+    """A silent VM is kept beside a successor that breaks a lowered maxSkew, but not once Azure shows that its creation has failed."""
+    placement, drain = {**THREE_ZONES, "maxSkew": 2}, {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = Web({"node": HookResult.PENDING}, placement=placement, update=quick(0), drain=drain)
+    web.fill(str(web.vms[vm(1)].zone))
+    web.ask(vm(1))
+    web.until(lambda: vm(1) in web.disruption_records and web.disruption_records[vm(1)].drained_at)
+    web.edit(placement=THREE_ZONES)
+    web.hooks.scripts["node"] = HookResult.DONE
+    set_health(web, vm(1), Health.UNKNOWN)
+    web.until(lambda: web.stalled, 60)
+    first, serving = web.vms[vm(1)], web.serving
+
+    problem = Problem("OSProvisioningTimedOut", "", first.created_at + 60)
+    web.region.world.begin(
+        replace(first, problem=problem), Phase.DEGRADED, web.region.clock.elapsed
+    )
+    web.converge()
+
+    assert (set(web.vms), len(serving)) == (serving, 3)
 
 
 def test_silent_voter_with_misplaced_successor() -> None:
