@@ -30,7 +30,7 @@ from controller.core.rollout import advance, failures, members, outage, second_t
 from controller.core.scaling.misplaced_helpers import find_misplaced
 from controller.core.scaling.substitutes import find_doubles, is_shrinking
 from controller.core.stateful.names import has_surplus_slot
-from providers.base import Priority
+from providers.base import Health, Priority
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -65,13 +65,14 @@ def is_bound(context: PlanningContext, member: Member, reason: Reason) -> bool:
 
 def _has_better_helper(context: PlanningContext, member: Member) -> bool:
     """Whether the creation of a VM has failed, and another serves for it. For the spread alone, both would be kept without end."""
-    is_unproven = context.health[member.name] is not Answer.YES
-    if not (is_unproven and is_degraded_since_creation(member.instance, context.now)):
+    # ``context.health`` is unknown for each degraded VM, whatever its probe says.
+    reports = member.instance.health is Health.HEALTHY
+    if reports or not is_degraded_since_creation(member.instance, context.now):
         return False
-    own = (
-        vm for vm in context.by_phase.active if vm.instance.tags.get(tags.REPLACES) == member.name
-    )
-    is_served = any(context.health[vm.name] is Answer.YES for vm in own)
+    # A VM that has a place of its own by now may still have the tag.
+    surplus = (*_helpers(context), *_successors(context).values())
+    own = (vm for vm in surplus if vm.instance.tags.get(tags.REPLACES) == member.name)
+    is_served = any(context.serving[vm.name] is Answer.YES for vm in own)
     return is_served and not kept_promises.has_promise(context.fleet)
 
 

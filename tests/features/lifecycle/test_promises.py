@@ -666,6 +666,43 @@ def test_failed_creation_keeps_no_spread() -> None:
     assert (set(web.vms), len(serving)) == (serving, 3)
 
 
+def _failed_beside_successor(health: Health) -> Web:
+    """Return a fleet whose first VM has a failed creation and is being drained. Its zone is full, and its successor is elsewhere."""
+    placement, drain = {**THREE_ZONES, "maxSkew": 2}, {"timeoutMinutes": 10, "hooks": ["node"]}
+    web = Web({"node": HookResult.PENDING}, placement=placement, update=quick(0), drain=drain)
+    web.fill(str(web.vms[vm(1)].zone))
+    web.ask(vm(1))
+    web.until(lambda: vm(1) in web.disruption_records and web.disruption_records[vm(1)].drained_at)
+    first = web.vms[vm(1)]
+    problem = Problem("VMExtensionProvisioningError", "", first.created_at + 60)
+    web.region.world.begin(
+        replace(first, problem=problem), Phase.DEGRADED, web.region.clock.elapsed
+    )
+    set_health(web, vm(1), health)
+    return web
+
+
+def test_reporting_failed_creation_keeps_spread() -> None:
+    """A VM that passes its probe is kept for a lowered maxSkew, although an extension has failed at its creation."""
+    web = _failed_beside_successor(Health.HEALTHY)
+    web.edit(placement=THREE_ZONES)
+    web.hooks.scripts["node"] = HookResult.DONE
+    web.run(20)
+    assert vm(1) in web.serving
+
+
+def test_former_helper_frees_no_successor() -> None:
+    """A successor that a scale-out has given its own place does not let the next one break maxSkew."""
+    web = _failed_beside_successor(Health.UNKNOWN)
+    web.missing = 1
+    web.withdraw(vm(1))
+    web.edit(replicas=4, placement=THREE_ZONES)
+    web.ask(vm(1))
+    web.hooks.scripts["node"] = HookResult.DONE
+    web.run(20)
+    assert (vm(1) in web.vms, len(web.zones)) == (True, 3)
+
+
 def test_silent_voter_with_misplaced_successor() -> None:
     """A VM has a successor in another zone when it becomes a voter and falls silent. The fleet rests as stalled until it reports."""
     placement, drain = {**THREE_ZONES, "maxSkew": 2}, {"timeoutMinutes": 10, "hooks": ["node"]}

@@ -760,7 +760,7 @@ def _with_misplaced_helper(
 
 
 def _room_for_base(fleet: Fleet, pool: Pool, creation: Change, at: Moment) -> int:
-    """Allow the first successor of a drained VM that ``baseRegular`` needs, beside one surplus VM that the floor keeps for each drained one."""
+    """Allow the first successor of a drained VM that ``baseRegular`` needs, beside the surplus that the floor or a protection keeps."""
     assert isinstance(creation.request, InstanceRequest)
     own = [vm for vm in at.members.values() if pool_of(fleet, vm) is pool]
     records = {
@@ -772,7 +772,8 @@ def _room_for_base(fleet: Fleet, pool: Pool, creation: Change, at: Moment) -> in
     succeeded = {vm.tags.get(tags.REPLACES) for vm in own if vm.name in at.proven}
     is_successor = creation.request.tags.get(tags.REPLACES) in (leaving & regular) - succeeded
     lacks_base = pool.spot and len((regular & at.proven) - leaving) < pool.spot.base_regular
-    return len(drained) + 1 if is_successor and lacks_base else 0
+    surplus = max(len(drained), len(own) - pool.replicas)
+    return surplus + 1 if is_successor and lacks_base else 0
 
 
 def _room_for_moves(fleet: Fleet, pool: Pool, at: Moment) -> int:
