@@ -66,6 +66,7 @@ def creations(
         # Only the tag of a substitute tells a later scale-in which VMs are surplus.
         substitutes = min(len(marked), _lacking_substitutes(context, pool, active))
         matches = _matches(context, pool, choices.choices, replaced, marked, substitutes)
+        # A VM beyond the count succeeds none, except a drained one that ``baseRegular`` needs.
         moves = (number for number, choice in enumerate(choices.choices) if choice.is_move)
         matches.update(
             zip(moves, context.members_of(pool, context.decisions.in_base), strict=False)

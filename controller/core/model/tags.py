@@ -130,6 +130,10 @@ def vm_prefix(fleet: Fleet, set_tags: Mapping[str, str]) -> str:
     return fleet.naming.prefix if fleet.naming else set_tags.get(FLEET, fleet.name)
 
 
+_FOR_SUCCESSORS = REPLACEMENTS | {Reason.SCALE_IN}
+"""Reasons for a new VM that names its predecessor. A scale-in creates one to keep ``baseRegular``."""
+
+
 def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
     """The tags of a new VM: those of the spec, overridden by Evenkeel's own."""
     place = step.zone if step.zone is not None else str(step.fault_domain)
@@ -144,7 +148,7 @@ def member_tags(fleet: Fleet, pool: Pool, step: Create) -> dict[str, str]:
         FORMER_POOL: step.former_pool,
         SLOT: step.slot,
         NAT_RULES: step.nat_rules,
-        REPLACES: (step.replaces or "") if step.reason in {*REPLACEMENTS, Reason.SCALE_IN} else "",
+        REPLACES: (step.replaces or "") if step.reason in _FOR_SUCCESSORS else "",
         SUBSTITUTE_FOR: step.substitute_for,
     }
     return {**fleet.tags, **{name: value for name, value in own.items() if value}}

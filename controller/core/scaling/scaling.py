@@ -379,14 +379,21 @@ def _change(current: _Round, pool: Pool) -> PoolChange:
     change = _shrink(current, pool, -missing) if missing else PoolChange(pool, after, present)
     in_base = current.context.members_of(pool, current.context.decisions.in_base)
     if in_base and len(members) >= pool.count and not change.deleted:
-        _count_costs_after_move(current, pool, 1)
-        new = _grow_beside_unclaimed(current, pool, 1)
-        base = change if missing else new
-        return replace(base, placed=_as_moves(new.placed), blocked=(*change.blocked, *new.blocked))
+        return _with_regular_successor(current, change, has_surplus=missing < 0)
     beside = current.context.members_of(pool, current.context.unclaimed)
     if not beside:
         return change
     return replace(change, blocked=(*change.blocked, block_unclaimed(beside, 0)))
+
+
+def _with_regular_successor(
+    current: _Round, change: PoolChange, *, has_surplus: bool
+) -> PoolChange:
+    """Add one VM beyond the count, for a drained one that ``baseRegular`` needs. The Spot mix makes it Regular."""
+    _count_costs_after_move(current, change.pool, 1)
+    new = _grow_beside_unclaimed(current, change.pool, 1)
+    blocked = (*change.blocked, *new.blocked)
+    return replace(change if has_surplus else new, placed=_as_moves(new.placed), blocked=blocked)
 
 
 def _keeps_removed_voters(context: PlanningContext) -> bool:
