@@ -127,7 +127,7 @@ def _is_substitute(observed: Observed, plan: Plan, member: Member) -> bool:
     is_second = any(
         name < member.name and place == places.get(member.name) for name, place in places.items()
     )
-    return is_second and len(set(places.values())) <= plan.desired
+    return is_second and not _is_shrinking(places, plan)
 
 
 def _places(observed: Observed, plan: Plan) -> dict[str, str]:
@@ -137,6 +137,12 @@ def _places(observed: Observed, plan: Plan) -> dict[str, str]:
         for vm in observed.owned
         if _phase(observed, vm) is not Phase.DELETING and vm.name not in plan.replacing
     }
+
+
+def _is_shrinking(places: dict[str, str], plan: Plan) -> bool:
+    """Whether there are more places than are wanted. A successor that counts has no further place for its own substitute."""
+    successors = {name for name, place in places.items() if place != name}
+    return len(set(places.values()) - successors) > plan.desired
 
 
 def _all_serving_are_needed(observed: Observed, plan: Plan, traits: Traits) -> bool:
@@ -274,8 +280,8 @@ def not_running_deleted_first(observed: Observed, plan: Plan, fleet: Fleet | Non
     If substitutes are the whole surplus, no lower count allows that. Then these go, or VMs of excluded zones in their place.
     """
     excluded = fleet.placement.excluded if fleet else frozenset()
-    in_place = Counter(_places(observed, plan).values())
-    is_shrinking = len(in_place) > plan.desired
+    places = _places(observed, plan)
+    in_place, is_shrinking = Counter(places.values()), _is_shrinking(places, plan)
     given_up = {
         vm.name
         for vm in observed.owned
