@@ -1451,3 +1451,20 @@ def test_held_original_stops_no_rollout() -> None:
     web.edit(NEW)
     web.run(600)
     assert web.images[NEW] >= 3
+
+
+@pytest.mark.parametrize("restarted", ["all", [vm(7), vm(8)]])
+def test_helper_frees_no_vm_with_stopped_successor(restarted: Any) -> None:
+    """The only VM that serves in its zone outlasts the additional VMs of restarts there, also one named after a deleted VM."""
+    web = Web(replicas=5, update=quick(maxSurge="100%", steps=[]), drain={"timeoutMinutes": 5})
+    web.missing = 3
+    web.ask(vm(1), vm(2), vm(3))
+    web.until(lambda: vm(8) in web.serving)
+    for name in (vm(1), vm(6)):
+        web.by_hand(name, PowerOperation.POWER_OFF)
+        web.ask(name, action=Action.STOP)
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": restarted}])
+    web.run(40)
+    assert [request.zone for request in web.sent("create")].count("3") > 1
+    assert (web.vms[vm(3)].zone, web.vms[vm(6)].zone) == ("3", "3")
+    assert vm(3) in web.serving
