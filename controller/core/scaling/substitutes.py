@@ -98,11 +98,14 @@ def _kept(
     first, stays = next(iter(doubles.items()))
     words = f"the surplus VM is {first}, whose place {stays} has; to delete this one instead, name it in scaleIn.remove"
     blocker = DeletionBlocker(Prevented.AVAILABILITY, words)
+    # The surplus of a shrinking pool only seems to be its substitutes, while other work uses them.
+    are_fewer_wanted = is_shrinking(context, pool.name)
     for member in members:
         is_excluded = member.instance.zone in context.fleet.placement.excluded
         # An adopted VM goes only by a replacement, if ``adoptionPolicy`` allows one.
         may_give_way = member.name in doubles or (member.owned and not member.adopted)
         is_given_up = is_excluded and may_give_way and member.name not in doubles.values()
-        is_double = member.name in doubles and not is_off_on_purpose(context, member)
+        is_spared = is_off_on_purpose(context, member) and not are_fewer_wanted
+        is_double = member.name in doubles and not is_spared
         if not (is_double or is_given_up or context.fleet.scale_in.names(member.name)):
             yield member.name, blocker

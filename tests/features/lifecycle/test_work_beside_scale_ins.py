@@ -6,7 +6,7 @@ import pytest
 
 from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
-from providers.base import Health
+from providers.base import Health, PowerOperation
 from providers.simulated.world.scenario import CapacityLimit
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
@@ -205,3 +205,16 @@ def test_restart_in_rollout_needs_no_approval(*, by_edit: bool, with_new: bool) 
     web.ask(*(name for name in web.vms if with_new or name in names), action=Action.RESTART)
     web.run(60)
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
+
+
+def test_deallocated_substitute_goes_in_scale_in() -> None:
+    """A lower count removes the deallocated additional VM of a restart first, although the next restart has taken it over."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=1))
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
+    web.until(lambda: web.sent("restart"))
+    web.by_hand(vm(5), PowerOperation.DEALLOCATE)
+    web.run(20)
+    assert not web.sent("delete")
+    web.edit(replicas=3, placement={"zones": ["1", "2", "3"], "exclude": ["3"]})
+    web.converge()
+    assert web.names("delete") == [vm(5), vm(3)]
