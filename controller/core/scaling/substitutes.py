@@ -57,7 +57,10 @@ def are_all_surplus(context: PlanningContext, active: Sequence[Member]) -> bool:
 def is_shrinking(context: PlanningContext, pool: str) -> bool:
     """Whether a pool has too many VMs even without successors and substitutes."""
     members = [vm for vm in context.by_phase.active if context.pools[vm.name].name == pool]
-    return context.surplus()[pool] > len(find_doubles(context, members))
+    # A failed creation is deleted anyway, and may be a successor itself.
+    failed = (vm for vm in context.by_phase.failed if context.pools[vm.name].name == pool)
+    leaving = sum(context.counts(vm) for vm in failed)
+    return context.surplus()[pool] - leaving > len(find_doubles(context, members))
 
 
 def find_doubles(context: PlanningContext, members: Sequence[Member]) -> Mapping[str, str]:

@@ -7,7 +7,7 @@ import pytest
 from controller.core.model.hooks import HookResult
 from controller.spec.values import Action
 from providers.base import Health, PowerOperation
-from providers.simulated.world.scenario import CapacityLimit
+from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
 from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
@@ -218,3 +218,16 @@ def test_deallocated_substitute_goes_in_scale_in() -> None:
     web.edit(replicas=3, placement={"zones": ["1", "2", "3"], "exclude": ["3"]})
     web.converge()
     assert web.names("delete") == [vm(5), vm(3)]
+
+
+def test_hung_creation_deletes_no_deallocated_substitute() -> None:
+    """A creation that hangs is no request for fewer VMs."""
+    web = RunningFleet(replicas=4, update=quick(maxSurge=2))
+    web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": [vm(1)]}])
+    web.until(lambda: web.sent("restart"))
+    web.by_hand(vm(5), PowerOperation.DEALLOCATE)
+    web.run(20)
+    web.scenario(creations=(CreationFault(CreationOutcome.STUCK, times=3),))
+    web.edit(NEW)
+    web.run(100)
+    assert vm(5) in web.vms
