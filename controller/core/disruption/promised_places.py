@@ -288,7 +288,10 @@ def _waits_for_successor(
     )
     if not (is_less_certain or _is_worse(context, successor.name, member)):
         return None
-    pool, counts = context.pools[member.name], _lasting(context)
+    pool, active = context.pools[member.name], context.by_phase.active
+    # A helper keeps no promise: the scale-in deletes it, whatever the spread.
+    helpers = kept_promises.find_helpers(context, active) - {*context.lost, *_successors(context)}
+    counts = _standing(context) - _count(context, (vm for vm in active if vm.name in helpers))
     without = counts - Counter([_place(context, successor)])
     promise = _promises(context).broken_by(counts, without, pool.name)
     words = f"{successor.name} must serve first, to keep {promise}"
@@ -733,13 +736,10 @@ def _helpers(context: PlanningContext) -> Sequence[Member]:
     gone = {*context.lost, *successors}
     vms = [vm for vm in context.by_phase.active if vm.name not in gone]
     originals = {vm.name for vm in vms} - kept_promises.being_replaced(context)
-    doubles = find_doubles(context, vms)
 
     def is_helper(vm: Member) -> bool:
         original = vm.instance.tags.get(tags.REPLACES, "")
-        # The place of a deleted VM belongs to only one of the VMs that were created for it.
-        holder = original if original in context.pools else doubles.get(vm.name)
-        return holder in originals or successors.get(original, vm) is not vm
+        return original in originals or successors.get(original, vm) is not vm
 
     found: list[Member] = []
     for pool in context.fleet.pools:

@@ -1468,3 +1468,26 @@ def test_helper_frees_no_vm_with_stopped_successor(restarted: Any) -> None:
     assert [request.zone for request in web.sent("create")].count("3") > 1
     assert (web.vms[vm(3)].zone, web.vms[vm(6)].zone) == ("3", "3")
     assert vm(3) in web.serving
+
+
+def test_needed_second_successor_stops_no_rollout() -> None:
+    """A rollout does not wait for the deletion of an additional VM that serves for a deallocated one."""
+    update = quick(maxSurge=3, maxUnavailable=1, steps=[])
+    repair = {"graceMinutes": 2, "zoneLoss": "Grow"}
+    web = RunningFleet(replicas=5, update=update, repair=repair, drain={"timeoutMinutes": 5})
+    web.missing = 5
+    web.region.make_unhealthy(zone="3", seconds=900)
+    web.run(7)
+    web.by_hand(vm(5), PowerOperation.DEALLOCATE)
+    web.run(3)
+    web.edit(NEW)
+    web.run(25)
+    web.ask(vm(6), vm(7))
+    web.run(2)
+    web.edit("3.0.0")
+    web.run(3)
+    web.ask(vm(6))
+    web.run(2)
+    web.hold(vm(11))
+    web.run(600)
+    assert web.images["3.0.0"] == 3, web.said
