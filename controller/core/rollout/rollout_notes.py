@@ -34,7 +34,7 @@ from controller.core.rollout.obstacles import not_serving, pause_of
 from controller.core.rollout.outage import LONGEST_OUTAGE_OF_ONE
 from controller.core.rollout.progress import Pause, State, word
 from controller.core.scaling.kept_workers import is_switched_off
-from controller.spec.values import Process
+from controller.spec.values import Action, Process
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -243,6 +243,9 @@ def _rollout(
     if found.idle or not (found.outdated or found.proving):
         return replace(found, held=found.is_rolled_back)
     if stop := _stop(context, progress):
+        is_ending = found.is_rolled_back and _are_all_leaving(context, pool, progress, draft)
+        if is_ending and not _running(found, context, pool, progress, draft).stuck:
+            return replace(found, waits=stop[0])
         is_failure = progress.pause not in {None, Pause.ASKED}
         is_stuck = is_failure and not _is_ended_by_scale_in(context, pool, progress)
         return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
@@ -262,6 +265,19 @@ def _is_ended_by_scale_in(context: PlanningContext, pool: Pool, progress: Progre
     leaving = {name for name, record in records if record.reason is Reason.SCALE_IN}
     staying = (vm for vm in members.active(context, pool) if vm.name not in leaving)
     return bool(outdated) and outdated <= leaving and all(vm.adopted for vm in staying)
+
+
+def _are_all_leaving(
+    context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> bool:
+    """Whether the removal of each outdated VM has begun and goes on. A pause only keeps further ones from beginning."""
+    leaving = {
+        work.instance
+        for work in draft.disruptions
+        if work.action is Action.REPLACE and work.stage not in {Stage.PENDING, Stage.RESTING}
+        if not (work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED})
+    }
+    return all(vm.name in leaving for vm in members.outdated(context, pool, progress))
 
 
 def _in_steps(
