@@ -309,9 +309,9 @@ def updated(context: PlanningContext, pool: Pool, progress: Progress) -> Sequenc
 
 
 def is_healthy(context: PlanningContext, member: Member) -> bool:
-    """Whether a VM shows that its template works. While Azure or a drain hook hides its health, it does not."""
+    """Whether a VM shows that its template works. While Azure or a drain hook hides its health, or it lacks its tags, it does not."""
     is_hidden = member.is_closed or disruption_records.hides_health(member.instance)
-    return context.health[member.name] is Answer.YES and not is_hidden
+    return context.health.get(member.name) is Answer.YES and not is_hidden
 
 
 def has_served(

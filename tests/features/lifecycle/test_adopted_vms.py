@@ -22,7 +22,7 @@ from controller.formats.views.rollout_picture import rollout_pictures
 from controller.spec.compile import compile_specs
 from controller.spec.yaml.source import SourceFile
 from providers.base import Health, InstallExtension, InstanceRequest, PowerOperation, Priority
-from providers.operations import SingleDelete
+from providers.operations import SingleDelete, TagChange
 from providers.simulated.world.scenario import (
     BadTemplate,
     Call,
@@ -967,3 +967,18 @@ def test_long_degraded_vms_hold_no_rollout() -> None:
     web.edit(sizes=["Standard_D4s_v5"])
     web.until(lambda: web.rollout.state == "Done")
     assert (web.names("delete"), len(web.serving)) == ([vm(1)], 6)
+
+
+def test_untagged_vm_proves_no_template() -> None:
+    """If the scale set and the only VM from the template lose their tags, passes go on, and no VM is replaced."""
+    web = adopted(storage=(image("0.9.0"), {}, {}))
+    web.edit(replicas=4)
+    web.run(15)
+    (own,) = web.names("create")
+    web.forget()
+    web.write_tags({})
+    web.by_hand(own, TagChange(dict.fromkeys(web.vms[own].tags)))
+    web.edit(adoptionPolicy="Replace")
+    web.new_process()
+    web.run(30)
+    assert (web.sent("create", "delete"), web.rollout.state) == ([], "Paused")
