@@ -37,7 +37,7 @@ from controller.core.scaling.kept_workers import is_switched_off
 from controller.spec.values import Action, Process
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator, Sequence
     from datetime import datetime
 
     from controller.core.context.plan_draft import PlanDraft
@@ -243,17 +243,42 @@ def _rollout(
     if found.idle or not (found.outdated or found.proving):
         return replace(found, held=found.is_rolled_back)
     if stop := _stop(context, progress):
-        is_ending = found.is_rolled_back and _are_all_leaving(context, pool, progress, draft)
-        if is_ending and not _running(found, context, pool, progress, draft).stuck:
-            return replace(found, waits=stop[0])
-        is_failure = progress.pause not in {None, Pause.ASKED}
-        is_stuck = is_failure and not _is_ended_by_scale_in(context, pool, progress)
-        return replace(found, waits=stop[0], until=stop[1], held=not is_stuck, stuck=is_stuck)
+        stopped = replace(found, waits=stop[0], until=stop[1])
+        return _held_or_stuck(stopped, context, pool, progress, draft)
     if waits := progress.waits:
         found = replace(found, starts_by_itself=waits.passes or waits.until is not None)
         is_stuck = waits.stalls and not _is_ended_by_scale_in(context, pool, progress)
         return replace(found, waits=waits.detail, until=waits.until, stuck=is_stuck)
     return _in_steps(found, context, pool, progress, draft)
+
+
+def _held_or_stuck(
+    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
+) -> PoolRollout:
+    """Add whether a paused or suspended rollout needs a person. A rollback does not if it has begun with its last VMs."""
+    is_failure = progress.pause not in {None, Pause.ASKED}
+    if found.is_rolled_back and not not_serving(context, pool, progress):
+        # After failures, a successor is not expected to serve until it does.
+        trusted = {
+            name
+            for name, health in context.health.items()
+            if health is Answer.YES or not is_failure
+        }
+        begun = {work.instance for work in draft.disruptions if _ends_in_pause(work, trusted)}
+        is_ending = all(vm.name in begun for vm in members.outdated(context, pool, progress))
+        if is_ending and not _running(found, context, pool, progress, draft).stuck:
+            return found
+    is_stuck = is_failure and not _is_ended_by_scale_in(context, pool, progress)
+    return replace(found, held=not is_stuck, stuck=is_stuck)
+
+
+def _ends_in_pause(work: Disruption, trusted: Collection[str]) -> bool:
+    """Whether the change or removal of a VM has begun and goes on. Until its drain, that takes a ``trusted`` successor."""
+    if work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED}:
+        return False
+    is_under_way = work.stage in {Stage.DRAINING, Stage.IN_PROGRESS}
+    has_begun = is_under_way or (work.stage is Stage.MARKED and work.successor in trusted)
+    return has_begun and (work.action is Action.REPLACE or work.reason is Reason.DRIFTED)
 
 
 def _is_ended_by_scale_in(context: PlanningContext, pool: Pool, progress: Progress) -> bool:
@@ -265,19 +290,6 @@ def _is_ended_by_scale_in(context: PlanningContext, pool: Pool, progress: Progre
     leaving = {name for name, record in records if record.reason is Reason.SCALE_IN}
     staying = (vm for vm in members.active(context, pool) if vm.name not in leaving)
     return bool(outdated) and outdated <= leaving and all(vm.adopted for vm in staying)
-
-
-def _are_all_leaving(
-    context: PlanningContext, pool: Pool, progress: Progress, draft: PlanDraft
-) -> bool:
-    """Whether the removal of each outdated VM has begun and goes on. A pause only keeps further ones from beginning."""
-    leaving = {
-        work.instance
-        for work in draft.disruptions
-        if work.action is Action.REPLACE and work.stage not in {Stage.PENDING, Stage.RESTING}
-        if not (work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED})
-    }
-    return all(vm.name in leaving for vm in members.outdated(context, pool, progress))
 
 
 def _in_steps(

@@ -793,22 +793,3 @@ def test_skip_before_the_first_new_vm() -> None:
     assert (web.rollout.state, web.stalled) == ("Done", None)
     web.converge()
     assert (web.images, web.requests) == ({first: 2}, [])
-
-
-@pytest.mark.parametrize(("updated", "stalled"), [(2, None), (3, "RolledBack")])
-def test_paused_rollback_that_ends_by_itself(updated: int, stalled: str | None) -> None:
-    """A paused rollback of a skipped version stalls its fleet only if the replacement of some VM has not begun."""
-    steps = {"steps": [{"members": updated, "bakeMinutes": 120}]}
-    spec = {"template": template("latest"), "drain": {"timeoutMinutes": 5}}
-    web = RunningFleet(replicas=4, update=_following(minAgeDays=0) | steps, **spec)
-    web.region.publish_image(V1)
-    web.until(lambda: len(web.sent("delete")) == updated)
-    web.run(3)
-    web.edit(update=_following(minAgeDays=0, skip=[V1]) | steps)
-    web.forget()
-    web.until(lambda: web.sent("create"))
-    web.command("pause")
-    web.run(3)
-    assert (web.stalled, web.images[V1]) == (stalled, updated)
-    web.run(30)
-    assert (web.stalled, web.images[V1]) == (stalled, updated - 2)

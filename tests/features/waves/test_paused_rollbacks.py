@@ -1,0 +1,96 @@
+"""A paused rollback stalls its fleet unless the work on its last VMs has begun and goes on."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+import pytest
+
+from providers.simulated.world.scenario import CreationFault, CreationOutcome
+from tests.features.lifecycle.test_promises import Web
+from tests.harness.running_fleet import quick, template, vm
+
+pytestmark = pytest.mark.slow
+
+SKIPPED = "30.0.1"
+
+
+def _with_new_version(updated: int) -> Web:
+    """Four VMs, of which some have a new version of a followed image."""
+    update = quick(maxSurge=2, image={"follow": True, "minAgeDays": 0})
+    update["steps"] = [{"members": updated, "bakeMinutes": 120}]
+    web = Web(replicas=4, update=update, template=template("latest"), drain={"timeoutMinutes": 5})
+    web.region.publish_image(SKIPPED)
+    web.until(lambda: len(web.sent("delete")) == updated)
+    web.run(3)
+    web.forget()
+    return web
+
+
+def _skip(web: Web) -> None:
+    update = web.spec["update"]
+    web.edit(update=update | {"image": update["image"] | {"skip": [SKIPPED]}})
+
+
+def _stalls(web: Web, minutes: int) -> list[str | None]:
+    """Make passes, and return each change of the reason of ``Stalled``."""
+    seen: list[str | None] = []
+    end = web.minute + minutes
+    web.until(lambda: seen.append(web.stalled) or web.minute >= end, minutes + 10)
+    return [reason for reason, _ in groupby(seen)]
+
+
+@pytest.mark.parametrize(("updated", "stalled"), [(2, None), (3, "RolledBack")])
+def test_paused_rollback_that_ends_by_itself(updated: int, stalled: str | None) -> None:
+    """A paused rollback of a skipped version stalls its fleet only if the replacement of some VM has not begun."""
+    web = _with_new_version(updated)
+    _skip(web)
+    web.until(lambda: web.sent("create"))
+    web.command("pause")
+    assert _stalls(web, 30) == [stalled]
+    assert web.images[SKIPPED] == updated - 2
+
+
+def test_change_in_place_ends_in_pause() -> None:
+    """A paused rollback stalls nothing while it changes its last VM in place."""
+    web = Web(replicas=4, update=quick(120), drain={"timeoutMinutes": 5})
+    web.edit(template=template(userData={"inline": "second"}))
+    web.run(25)
+    web.command("undo")
+    web.until(lambda: any(work.stage == "InProgress" for work in web.plan.disruptions))
+    web.command("pause")
+    web.one_pass()
+    assert (web.rollout.outdated, web.stalled) == (1, None)
+
+
+def test_stall_outlasts_another_deletion() -> None:
+    """If one of two successors never serves, the stall goes on while the other VM is deleted."""
+    web = _with_new_version(2)
+    _skip(web)
+    web.until(lambda: web.sent("create"))
+    web.command("pause")
+    web.region.make_unhealthy(web.names("create")[0])
+    assert _stalls(web, 30) == [None, "RolledBack"]
+
+
+def test_retries_in_full_zones_end_no_stall() -> None:
+    """A VM whose successor is refused again and again has not begun to leave."""
+    web = _with_new_version(1)
+    web.fill("1", "2", "3")
+    web.ask(vm(5))
+    web.run(1)
+    _skip(web)
+    web.run(1)
+    web.command("pause")
+    assert None not in _stalls(web, 180)[1:]
+    assert web.stalled
+
+
+def test_failures_stall_before_the_next_successor() -> None:
+    """A rollback that hung creations have paused is stalled at once, although one more is being created."""
+    web = _with_new_version(1)
+    hangs = CreationFault(CreationOutcome.STUCK, times=99, at=web.region.clock.elapsed)
+    web.scenario(creations=(hangs,))
+    _skip(web)
+    web.until(lambda: "the rollback is paused" in web.said)
+    assert web.stalled == "RolloutStuck"
