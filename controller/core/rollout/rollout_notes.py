@@ -258,11 +258,15 @@ def _held_or_stuck(
     """Add whether a paused or suspended rollout needs a person. A rollback does not if it has begun with its last VMs."""
     is_failure = progress.pause not in {None, Pause.ASKED}
     if found.is_rolled_back and not not_serving(context, pool, progress):
+        is_suspended = any(
+            suspension.active(context.fleet, process, context.now)
+            for process in (Process.CREATE, Process.DELETE)
+        )
         # After failures, a successor is not expected to serve until it does.
         trusted = {
             name
             for name, health in context.health.items()
-            if health is Answer.YES or not is_failure
+            if (health is Answer.YES or not is_failure) and not is_suspended
         }
         begun = {work.instance for work in draft.disruptions if _ends_in_pause(work, trusted)}
         is_ending = all(vm.name in begun for vm in members.outdated(context, pool, progress))
@@ -277,7 +281,9 @@ def _ends_in_pause(work: Disruption, trusted: Collection[str]) -> bool:
     if work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED}:
         return False
     is_under_way = work.stage in {Stage.DRAINING, Stage.IN_PROGRESS}
-    has_begun = is_under_way or (work.stage is Stage.MARKED and work.successor in trusted)
+    # A VM that returns to service keeps its mark, and is drained again.
+    is_marked = work.stage in {Stage.MARKED, Stage.RESTORING}
+    has_begun = is_under_way or (is_marked and work.successor in trusted)
     return has_begun and (work.action is Action.REPLACE or work.reason is Reason.DRIFTED)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
-from tests.harness.running_fleet import quick, template, vm
+from tests.harness.running_fleet import NEW, quick, template, vm
 
 pytestmark = pytest.mark.slow
 
@@ -94,3 +94,30 @@ def test_failures_stall_before_the_next_successor() -> None:
     _skip(web)
     web.until(lambda: "the rollback is paused" in web.said)
     assert web.stalled == "RolloutStuck"
+
+
+def test_interrupted_drain_stalls_no_paused_rollback() -> None:
+    """A VM that returns to service because another one has become unhealthy is still being replaced."""
+    web = Web(replicas=4, update=quick(120), drain={"timeoutMinutes": 5})
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.run(3)
+    web.forget()
+    web.command("undo")
+    web.missing = 1
+    web.until(lambda: web.sent("drain"))
+    web.command("pause")
+    web.region.make_unhealthy(vm(2))
+    assert _stalls(web, 8) == [None]
+    assert web.sent("restore")
+
+
+def test_suspension_keeps_a_paused_rollback_stalled() -> None:
+    """The stall does not come and go while a drain is undone because deletions are suspended."""
+    web = _with_new_version(1)
+    _skip(web)
+    web.until(lambda: web.sent("drain"))
+    web.command("pause")
+    until = f"{web.region.clock.at(2 * 86400):%FT%TZ}"
+    web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
+    assert _stalls(web, 30) == ["RolledBack"]
