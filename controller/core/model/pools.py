@@ -9,7 +9,8 @@ One that fits none follows the VMs of its pool and template into a new pool.
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
 
-A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for.
+A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for;
+if that has lost its tags, where the other VMs of its pool go.
 
 Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """
@@ -75,8 +76,13 @@ def assign_pools(
     assignment = _Assignment(fleet, tagged, members, now, additional=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
+    owned = {one.name for one in members if one.owned}
     for member in (one for one in active if one.name in originals):
-        assignment.add_beside(member, originals[member.name])
+        original = originals[member.name]
+        if original in owned or _is_free(member):
+            assignment.add_beside(member, assignment.pools.get(original))
+        else:
+            assignment.add_beside(member, assignment.pool_of_neighbours(member, active))
     for member in others:
         if _is_free(member):
             assignment.add_anyway(member)
@@ -233,9 +239,8 @@ class _Assignment:
         self.fill(members, self.may_continue)
         self.fill(members, self.has_sibling)
 
-    def add_beside(self, member: Member, original: str) -> None:
+    def add_beside(self, member: Member, pool: Pool | None) -> None:
         """Assign a VM to the pool of the one that it was created for, unless another pool can use it: its tag may be outdated."""
-        pool = self.pools.get(original)
         if pool is None or self._lacking[pool.name] <= 0:
             self.fill([member], self.is_likely_home, self._likeliest)
             self.fill([member], self.may_replace)
@@ -345,12 +350,15 @@ class _Assignment:
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:
         """Assign an evicted VM of a renamed pool to the pool that its neighbours belong to now."""
+        if pool := self.pool_of_neighbours(member, others):
+            self._assign(member, [pool])
+
+    def pool_of_neighbours(self, member: Member, others: Sequence[Member]) -> Pool | None:
+        """Return the pool that the other VMs from the pool of this one belong to now."""
         # A VM without an owner gets some pool in any case, so it tells nothing about a renaming.
         neighbours = (one for one in others if one.pool == member.pool and not _is_free(one))
         found = (self.pools.get(one.name) for one in neighbours)
-        pool = next((one for one in found if one is not None), None)
-        if pool is not None:
-            self._assign(member, [pool])
+        return next((one for one in found if one is not None), None)
 
     def _assign(self, member: Member, pools: Sequence[Pool]) -> None:
         pool = max(pools, key=lambda one: self._lacking[one.name])

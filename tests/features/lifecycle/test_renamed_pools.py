@@ -772,3 +772,16 @@ def test_failed_creation_beside_another_rename() -> None:
     web.edit(**pools(front=1, back=1))
     web.run(30)
     assert (web.stalled, web.names("delete")) == (None, [vm(2)])
+
+
+@pytest.mark.parametrize("left", [{"a": 2}, {"a": 2, "c": 0}, {"c": 0}])
+def test_successor_follows_no_untagged_vm(left: dict[str, int]) -> None:
+    """If a pool is removed while a VM that lost its tags has a successor, that waits for the approval and displaces no VM."""
+    web = RunningFleet(**pools(a=2, b=2), update=quick(), drain={"timeoutMinutes": 3})
+    web.ask(vm(4))
+    web.until(lambda: vm(5) in web.serving)
+    web.by_hand(vm(4), TagChange(dict.fromkeys(web.vms[vm(4)].tags)))
+    web.forget()
+    web.edit(**pools(**left))
+    web.run(20)
+    assert (web.stalled, web.requests) == ("ApprovalNeeded", [])
