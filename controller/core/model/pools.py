@@ -10,7 +10,7 @@ Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a remov
 been removed by mistake.
 
 A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for;
-if that has lost its tags, where the other VMs of its pool go.
+if the tags of that do not show the same former pool, it is assigned like the other VMs of its own.
 
 Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """
@@ -76,12 +76,16 @@ def assign_pools(
     assignment = _Assignment(fleet, tagged, members, now, additional=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
-    owned = {one.name for one in members if one.owned}
+    # The pool of a VM that has lost its tags is a guess, also after its adoption.
+    known_pools = {
+        vm.name: {vm.pool, vm.instance.tags.get(FORMER_POOL)} for vm in members if vm.owned
+    }
     for member in (one for one in active if one.name in originals):
         original = originals[member.name]
-        if original in owned or _is_free(member):
+        if _is_free(member) or member.pool in known_pools.get(original, ()):
             assignment.add_beside(member, assignment.pools.get(original))
         else:
+            assignment.share_place(member, original)
             assignment.add_beside(member, assignment.pool_of_neighbours(member, active))
     for member in others:
         if _is_free(member):
@@ -246,6 +250,13 @@ class _Assignment:
             self.fill([member], self.may_replace)
         if pool and member.name not in self.pools:
             self._assign(member, [pool])
+
+    def share_place(self, member: Member, original: str) -> None:
+        """Assign a successor as if its original, whose pool is a guess, took no place."""
+        if pool := self.pools.get(original):
+            self._lacking[pool.name] += 1
+            self.distribute([member])
+            self._lacking[pool.name] -= 1
 
     def has_peers(self, pool: Pool, member: Member) -> bool:
         """Whether a pool has VMs like this one or from its pool, as after a renaming whose tagging was interrupted."""

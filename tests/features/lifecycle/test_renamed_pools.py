@@ -774,14 +774,50 @@ def test_failed_creation_beside_another_rename() -> None:
     assert (web.stalled, web.names("delete")) == (None, [vm(2)])
 
 
+def _with_untagged_original(**spec: Any) -> RunningFleet:
+    """A fleet whose last VM has lost its tags just when its successor began to serve."""
+    web = RunningFleet(**spec, update=quick(), drain={"timeoutMinutes": 3})
+    last = len(web.vms)
+    web.ask(vm(last))
+    web.until(lambda: vm(last + 1) in web.serving)
+    web.by_hand(vm(last), TagChange(dict.fromkeys(web.vms[vm(last)].tags)))
+    web.forget()
+    return web
+
+
 @pytest.mark.parametrize("left", [{"a": 2}, {"a": 2, "c": 0}, {"c": 0}])
 def test_successor_follows_no_untagged_vm(left: dict[str, int]) -> None:
     """If a pool is removed while a VM that lost its tags has a successor, that waits for the approval and displaces no VM."""
-    web = RunningFleet(**pools(a=2, b=2), update=quick(), drain={"timeoutMinutes": 3})
-    web.ask(vm(4))
-    web.until(lambda: vm(5) in web.serving)
-    web.by_hand(vm(4), TagChange(dict.fromkeys(web.vms[vm(4)].tags)))
-    web.forget()
+    web = _with_untagged_original(**pools(a=2, b=2))
     web.edit(**pools(**left))
     web.run(20)
     assert (web.stalled, web.requests) == ("ApprovalNeeded", [])
+
+
+def test_successor_follows_no_adopted_vm() -> None:
+    """A VM that is adopted into another pool does not take its successor along, past the approval for their removed pool."""
+    spec = pools(a=4, b=1)
+    spec["pools"][1] |= {"sizes": ["Standard_D4s_v5"], "template": template(NEW)}
+    web = _with_untagged_original(**spec)
+    web.edit(**pools(a=5), adopt=[vm(5)])
+    web.run(20)
+    assert (web.stalled, web.sent("drain", "delete")) == ("ApprovalNeeded", [])
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ({"a": 2, "b": 1}, {"a": 2, "c": 1}),
+        ({"a": 2, "b": 1}, {"a": 3}),
+        ({"a": 2, "b": 1}, {"c": 2, "d": 1}),
+        ({"b": 2}, {"c": 1, "d": 1}),
+    ],
+)
+def test_successor_of_untagged_vm_is_renamed(before: dict[str, int], after: dict[str, int]) -> None:
+    """The successor of a VM that lost its tags gets the place of that VM in a renamed, merged or split pool."""
+    web = _with_untagged_original(**pools(**before))
+    web.edit(**pools(**after))
+    web.run(20)
+    found = [one.tags[tags.POOL] for one in web.vms.values() if tags.POOL in one.tags]
+    assert {name: found.count(name) for name in found} == after
+    assert (web.stalled, web.sent("create", "delete")) == ("UnknownMember", [])
