@@ -9,8 +9,8 @@ One that fits none follows the VMs of its pool and template into a new pool.
 Other VMs without a tag go to the pool that lacks most VMs. Other VMs of a removed pool belong to none: the pool may have
 been removed by mistake.
 
-A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for;
-if the tags of that do not show the same former pool, it is assigned like the other VMs of its own.
+A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for.
+If the tags of that VM do not show that both come from the same pool, it is assigned like the other VMs of its former pool.
 
 Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """

@@ -258,22 +258,24 @@ def _held_or_stuck(
     """Add whether a paused or suspended rollout needs a person. A rollback does not if it has begun with its last VMs."""
     is_failure = progress.pause not in {None, Pause.ASKED}
     if found.is_rolled_back and not not_serving(context, pool, progress):
-        is_suspended = any(
-            suspension.active(context.fleet, process, context.now)
-            for process in (Process.CREATE, Process.DELETE)
-        )
-        # After failures, a successor is not expected to serve until it does.
-        trusted = {
-            name
-            for name, health in context.health.items()
-            if (health is Answer.YES or not is_failure) and not is_suspended
-        }
+        trusted = _expected_to_serve(context, after_failure=is_failure)
         begun = {work.instance for work in draft.disruptions if _ends_in_pause(work, trusted)}
         is_ending = all(vm.name in begun for vm in members.outdated(context, pool, progress))
         if is_ending and not _running(found, context, pool, progress, draft).stuck:
             return found
     is_stuck = is_failure and not _is_ended_by_scale_in(context, pool, progress)
     return replace(found, held=not is_stuck, stuck=is_stuck)
+
+
+def _expected_to_serve(context: PlanningContext, *, after_failure: bool) -> set[str]:
+    """Return the VMs that can be expected to take the places of others. After a failure, these must serve already."""
+    # No replacement ends while creations or deletions are suspended.
+    needed = (Process.CREATE, Process.DELETE)
+    if any(suspension.active(context.fleet, process, context.now) for process in needed):
+        return set()
+    return {
+        name for name, health in context.health.items() if health is Answer.YES or not after_failure
+    }
 
 
 def _ends_in_pause(work: Disruption, trusted: Collection[str]) -> bool:
