@@ -11,6 +11,7 @@ been removed by mistake.
 
 A successor or substitute takes no place from another VM. If none is left, it goes where the VM goes that it was created for.
 If the tags of that VM do not show that both come from the same pool, it is assigned like the other VMs of its former pool.
+One that has joined a pool first has a place there, which only the VM that it was created for can share.
 
 Warm, kept and quarantined VMs take no place in a pool. They go where the other VMs of their pool have gone.
 """
@@ -35,7 +36,7 @@ from providers.base import Priority
 from providers.documents import mapping_in
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from controller.core.model.observed import Member, Observed
@@ -73,7 +74,7 @@ def assign_pools(
         key=lambda vm: (vm.name in leaving, serves(vm.instance, now) is Answer.NO, vm.name),
     )
     originals = _originals([one for one in members if _is_active(one, now)])
-    assignment = _Assignment(fleet, tagged, members, now, additional=originals, with_role=with_role)
+    assignment = _Assignment(fleet, tagged, members, now, originals=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
     # The pool of a VM that has lost its tags is a guess, also after its adoption.
@@ -85,8 +86,7 @@ def assign_pools(
         if _is_free(member) or member.pool in known_pools.get(original, ()):
             assignment.add_beside(member, assignment.pools.get(original))
         else:
-            assignment.share_place(member, original)
-            assignment.add_beside(member, assignment.pool_of_neighbours(member, active))
+            assignment.share_place(member, assignment.pools.get(original))
     for member in others:
         if _is_free(member):
             assignment.add_anyway(member)
@@ -112,6 +112,17 @@ def _originals(members: Sequence[Member]) -> dict[str, str]:
         for one in members
         for tag in (REPLACES, SUBSTITUTE_FOR)
         if (original := one.instance.tags.get(tag, "")) in names and original != one.name
+    }
+
+
+def _taken_places(
+    tagged: Mapping[str, Pool], members: Iterable[Member], originals: Mapping[str, str]
+) -> set[tuple[str, str]]:
+    """Return the names of the pool and the VM of each place. A successor keeps one for an original that is not in its pool."""
+    return {
+        (pool.name, originals.get(vm.name, vm.name))
+        for vm in members
+        if (pool := tagged.get(vm.name)) and tagged.get(originals.get(vm.name, "")) is not pool
     }
 
 
@@ -197,13 +208,13 @@ class _Assignment:
         members: Sequence[Member],
         now: datetime,
         *,
-        additional: Collection[str],
+        originals: Mapping[str, str],
         with_role: Sequence[Member],
     ) -> None:
         self.pools = dict(tagged)
         self._role_origins = {(vm.pool, vm.instance.tags.get(FORMER_POOL)) for vm in with_role}
         self._fleet = fleet
-        self._lacking = {pool.name: pool.count for pool in fleet.pools}
+        self._lacking = Counter({pool.name: pool.count for pool in fleet.pools})
         self._templates: dict[str, set[str | None]] = {pool.name: set() for pool in fleet.pools}
         self._sizes: dict[str, set[str]] = {pool.name: set() for pool in fleet.pools}
         self._origins: dict[str, set[_Origin]] = {pool.name: set() for pool in fleet.pools}
@@ -213,6 +224,8 @@ class _Assignment:
             if vm.instance.priority is Priority.SPOT
             for name in (vm.pool, vm.instance.tags.get(FORMER_POOL, vm.pool))
         }
+        self._places = _taken_places(tagged, (vm for vm in members if _counts(vm, now)), originals)
+        self._lacking.subtract(name for name, _ in self._places)
         for member in members:
             if member.name in tagged:
                 name = tagged[member.name].name
@@ -220,7 +233,6 @@ class _Assignment:
                 former = member.instance.tags.get(FORMER_POOL)
                 self._origins[name].add(_Origin(former, member.fingerprint))
                 self._sizes[name].add(member.instance.size.lower())
-                self._lacking[name] -= _counts(member, now) and member.name not in additional
 
     def distribute(self, members: Sequence[Member]) -> None:
         """Assign VMs that take a place each."""
@@ -251,12 +263,12 @@ class _Assignment:
         if pool and member.name not in self.pools:
             self._assign(member, [pool])
 
-    def share_place(self, member: Member, original: str) -> None:
-        """Assign a successor as if its original, whose pool is a guess, took no place."""
-        if pool := self.pools.get(original):
-            self._lacking[pool.name] += 1
-            self.distribute([member])
-            self._lacking[pool.name] -= 1
+    def share_place(self, member: Member, guessed: Pool | None) -> None:
+        """Assign a successor as if its original took no place in the pool that was guessed for it."""
+        freed = [guessed.name] if guessed else []
+        self._lacking.update(freed)
+        self.distribute([member])
+        self._lacking.subtract(freed)
 
     def has_peers(self, pool: Pool, member: Member) -> bool:
         """Whether a pool has VMs like this one or from its pool, as after a renaming whose tagging was interrupted."""
@@ -335,7 +347,8 @@ class _Assignment:
             if member.name not in self.pools
         ]
         for member, pools in sorted(choices, key=lambda one: len(one[1])):
-            open_pools = [pool for pool in pools if self._lacking[pool.name] > 0]
+            with_place = [pool for pool in pools if (pool.name, member.name) in self._places]
+            open_pools = with_place or [pool for pool in pools if self._lacking[pool.name] > 0]
             if open_pools:
                 self._assign(member, narrow(open_pools, member))
 
@@ -361,20 +374,16 @@ class _Assignment:
 
     def follow(self, member: Member, others: Sequence[Member]) -> None:
         """Assign an evicted VM of a renamed pool to the pool that its neighbours belong to now."""
-        if pool := self.pool_of_neighbours(member, others):
-            self._assign(member, [pool])
-
-    def pool_of_neighbours(self, member: Member, others: Sequence[Member]) -> Pool | None:
-        """Return the pool that the other VMs from the pool of this one belong to now."""
         # A VM without an owner gets some pool in any case, so it tells nothing about a renaming.
         neighbours = (one for one in others if one.pool == member.pool and not _is_free(one))
         found = (self.pools.get(one.name) for one in neighbours)
-        return next((one for one in found if one is not None), None)
+        if pool := next(filter(None, found), None):
+            self._assign(member, [pool])
 
     def _assign(self, member: Member, pools: Sequence[Pool]) -> None:
         pool = max(pools, key=lambda one: self._lacking[one.name])
         self.pools[member.name] = pool
-        self._lacking[pool.name] -= 1
+        self._lacking[pool.name] -= (pool.name, member.name) not in self._places
         if not _is_free(member):
             self._origins[pool.name].add(_Origin(member.pool, member.fingerprint))
 

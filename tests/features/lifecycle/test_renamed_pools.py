@@ -31,7 +31,7 @@ from tests.harness.running_fleet import NEW, OLD, SIZES, RunningFleet, pools, qu
 from tests.harness.scaling_fleet import ScalingFleet, autoscale
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Collection
 
 
 pytestmark = pytest.mark.slow
@@ -774,13 +774,13 @@ def test_failed_creation_beside_another_rename() -> None:
     assert (web.stalled, web.names("delete")) == (None, [vm(2)])
 
 
-def _with_untagged_original(**spec: Any) -> RunningFleet:
-    """A fleet whose last VM has lost its tags just when its successor began to serve."""
+def _with_untagged_original(lost: Collection[str] = (), **spec: Any) -> RunningFleet:
+    """A fleet whose last VM has lost some tags, or else all, just when its successor began to serve."""
     web = RunningFleet(**spec, update=quick(), drain={"timeoutMinutes": 3})
     last = len(web.vms)
     web.ask(vm(last))
     web.until(lambda: vm(last + 1) in web.serving)
-    web.by_hand(vm(last), TagChange(dict.fromkeys(web.vms[vm(last)].tags)))
+    web.by_hand(vm(last), TagChange(dict.fromkeys(lost or web.vms[vm(last)].tags)))
     web.forget()
     return web
 
@@ -792,6 +792,28 @@ def test_successor_follows_no_untagged_vm(left: dict[str, int]) -> None:
     web.edit(**pools(**left))
     web.run(20)
     assert (web.stalled, web.requests) == ("ApprovalNeeded", [])
+
+
+@pytest.mark.parametrize("replicas", [3, 4])
+def test_successor_follows_into_no_full_pool(replicas: int) -> None:
+    """If only some VMs of a removed pool fit into another one, the successor of a VM without an owner displaces none there."""
+    web = _with_untagged_original([tags.OWNER], **pools(a=2, b=3))
+    web.edit(**pools(a=replicas))
+    web.run(20)
+    assert (web.stalled, web.sent("drain", "delete")) == ("ApprovalNeeded", [])
+
+
+def test_successor_keeps_place_for_its_original() -> None:
+    """A successor that fills another pool is followed only by the VM that it replaces, so that pool loses none of its own."""
+    spec = pools(NEW, a=2, b=3)
+    spec["pools"][1]["template"] = template(OLD)
+    web = RunningFleet(**spec, update=quick(), drain={"timeoutMinutes": 3})
+    web.ask(vm(5))
+    web.edit(**pools(NEW, a=2, b=3))
+    web.until(lambda: vm(6) in web.serving)
+    web.edit(**pools(NEW, a=3))
+    web.run(30)
+    assert (web.stalled, web.names("delete")) == ("ApprovalNeeded", [vm(5)])
 
 
 def test_successor_follows_no_adopted_vm() -> None:
