@@ -137,6 +137,10 @@ def floor_is_kept(truth: DisruptionChecker, one: Disruption) -> Iterator[str]:
     is_asked_to_go = one.reason == "Asked" and one.action is Action.REPLACE
     if is_asked_to_go and is_drained and truth.world.hooks.hides_recovery(one.vm.name):
         return
+    # Or for the restart of one that was unhealthy before its drain.
+    is_asked_to_restart = one.reason == "Asked" and one.action is Action.RESTART
+    if is_asked_to_restart and is_drained and truth.world.hooks.prolongs_failed_probe(one.vm.name):
+        return
     # A person may drain one VM of each pool: docs/concepts/disruptions.md, "Commands for single VMs".
     is_asked = one.action is Action.DRAIN and any(
         record.action is Action.DRAIN for record in one.disruption_records
