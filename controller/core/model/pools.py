@@ -77,13 +77,10 @@ def assign_pools(
     assignment = _Assignment(fleet, tagged, members, now, originals=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
-    # The pool of a VM that has lost its tags is a guess, also after its adoption.
-    known_pools = {
-        vm.name: {vm.pool, vm.instance.tags.get(FORMER_POOL)} for vm in members if vm.owned
-    }
+    by_vm_name = {one.name: one for one in members}
     for member in (one for one in active if one.name in originals):
         original = originals[member.name]
-        if _is_free(member) or member.pool in known_pools.get(original, ()):
+        if _is_free(member) or _has_been_in(by_vm_name[original], member.pool):
             assignment.add_beside(member, assignment.pools.get(original))
         else:
             assignment.share_place(member, assignment.pools.get(original))
@@ -105,14 +102,29 @@ def assign_pools(
 
 
 def _originals(members: Sequence[Member]) -> dict[str, str]:
-    """Return the VMs that were created for another one of these, each with the name of that one."""
-    names = {one.name for one in members}
+    """Return the VMs that were created for another one of these and may share its place, each with the name of that one."""
+    by_name = {one.name: one for one in members}
     return {
         one.name: original
         for one in members
         for tag in (REPLACES, SUBSTITUTE_FOR)
-        if (original := one.instance.tags.get(tag, "")) in names and original != one.name
+        if (original := one.instance.tags.get(tag, "")) in by_name and original != one.name
+        if not _have_parted(one, by_name[original])
     }
+
+
+def _have_parted(successor: Member, original: Member) -> bool:
+    """Whether two VMs have gone to different pools, and not just one of them has the tag of a new pool first."""
+    # The pool of a VM that has lost its tags is a guess, also after its adoption.
+    if _is_free(successor) or _is_free(original) or original.adopted:
+        return False
+    has_moved = FORMER_POOL in original.instance.tags
+    have_met = _has_been_in(original, successor.pool) or _has_been_in(successor, original.pool)
+    return has_moved and not have_met
+
+
+def _has_been_in(member: Member, pool: str | None) -> bool:
+    return member.owned and pool in {member.pool, member.instance.tags.get(FORMER_POOL)}
 
 
 def _taken_places(

@@ -47,9 +47,14 @@ def remove_tags(context: PlanningContext, draft: PlanDraft) -> None:
     active = context.by_phase.active
     doubles = find_doubles(context, active)
     stale = dict.fromkeys(_originals(context), SUBSTITUTE_FOR)
-    for member in active if doubles else ():
+    pools = context.pools
+    for member in active:
         original = member.instance.tags.get(REPLACES)
-        if member.name in doubles and original and original not in context.disruption_records:
+        if not original or original in context.disruption_records:
+            continue
+        # In another pool than its original, a successor has a place of its own.
+        is_apart = original in pools and pools[original].name != pools[member.name].name
+        if is_apart or member.name in doubles:
             stale.setdefault(member.name, REPLACES)
     # The room that lost VMs leave is theirs, also if they are in another zone. So is that of VMs without their tags.
     if not stale or context.unclaimed or context.lost - lost.substitutes(context).keys():

@@ -816,6 +816,41 @@ def test_successor_keeps_place_for_its_original() -> None:
     assert (web.stalled, web.names("delete")) == ("ApprovalNeeded", [vm(5)])
 
 
+def _split_from_its_original(minutes: int) -> RunningFleet:
+    """A fleet in which a withdrawn successor has become the only VM of pool d, while its original went to pool c."""
+    web = RunningFleet(**pools(x=2, a=3), update=quick(), drain={"timeoutMinutes": 3})
+    web.ask(vm(5))
+    web.until(lambda: vm(6) in web.vms)
+    web.withdraw(vm(5))
+    web.edit(**pools(x=2, c=3, d=1))
+    web.until(lambda: web.vms[vm(6)].tags[tags.POOL] == "d")
+    web.run(minutes)
+    return web
+
+
+def test_successor_in_another_pool_loses_tag() -> None:
+    """A successor that a split gives to another pool than its original is an ordinary VM there."""
+    assert tags.REPLACES not in _split_from_its_original(30).vms[vm(6)].tags
+
+
+@pytest.mark.parametrize(
+    ("left", "stalled"),
+    [
+        ({"x": 5, "d": 1}, None),
+        ({"x": 2, "e": 3, "d": 1}, None),
+        ({"x": 2, "c": 3, "e": 1}, None),
+        ({"x": 2, "c": 3}, "ApprovalNeeded"),
+        ({"x": 2, "d": 1}, "ApprovalNeeded"),
+    ],
+)
+def test_parted_vms_share_no_place(left: dict[str, int], stalled: str | None) -> None:
+    """An edit right after a split does not bring a successor and its original together again, which would cost a VM."""
+    web = _split_from_its_original(0)
+    web.edit(**pools(**left))
+    web.run(30)
+    assert (web.stalled, web.names("create"), web.sent("delete")) == (stalled, [vm(6)], [])
+
+
 def test_successor_follows_no_adopted_vm() -> None:
     """A VM that is adopted into another pool does not take its successor along, past the approval for their removed pool."""
     spec = pools(a=4, b=1)
