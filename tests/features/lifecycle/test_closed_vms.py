@@ -308,6 +308,32 @@ def test_end_of_a_persons_drain() -> None:
 
 
 @pytest.mark.parametrize("go_on", ["run", "from_cron"])
+@pytest.mark.parametrize("action", [Action.RESTART, Action.REPLACE])
+def test_end_of_a_forced_drain(action: Action, go_on: str) -> None:
+    """The only VM was healthy before `drain --force`. When that is cancelled, the floor keeps it from a waiting request."""
+    web = ClosingFleet(replicas=1)
+    command(web, ActionName.DRAIN, instance=vm(1), force=True)
+    getattr(web, go_on)(20)
+    web.ask(vm(1), action=action)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    getattr(web, go_on)(60)
+    assert web.kinds(vm(1))[:2] == ["drain", "restore"]
+    assert not web.sent("restart")
+    assert all(request.serving for request in web.sent("delete"))
+
+
+def test_request_right_after_a_forced_drain() -> None:
+    """The floor keeps the only VM also if its restart was requested before any pass had seen `drain --force`."""
+    web = ClosingFleet(replicas=1)
+    command(web, ActionName.DRAIN, instance=vm(1), force=True)
+    web.ask(vm(1), action=Action.RESTART)
+    web.run(5)
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(60)
+    assert web.kinds(vm(1)) == ["drain", "restore"]
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
 def test_restart_of_a_closed_vm_ends(go_on: str) -> None:
     """The restart of a VM that a person keeps drained ends although its hook makes the probe fail, and no repair follows."""
     web = ClosingFleet(repair={"graceMinutes": 1})
