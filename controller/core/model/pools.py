@@ -73,7 +73,7 @@ def assign_pools(
         (one for one in members if one.name not in tagged),
         key=lambda vm: (vm.name in leaving, serves(vm.instance, now) is Answer.NO, vm.name),
     )
-    originals = _originals([one for one in members if _is_active(one, now)])
+    originals = _originals([one for one in members if _is_active(one, now)], by_name)
     assignment = _Assignment(fleet, tagged, members, now, originals=originals, with_role=with_role)
     active = [one for one in others if _is_active(one, now)]
     assignment.distribute([one for one in active if one.name not in originals])
@@ -101,7 +101,7 @@ def assign_pools(
     return assignment.pools
 
 
-def _originals(members: Sequence[Member]) -> dict[str, str]:
+def _originals(members: Sequence[Member], present: Collection[str]) -> dict[str, str]:
     """Return the VMs that were created for another one of these and may share its place, each with the name of that one."""
     by_name = {one.name: one for one in members}
     return {
@@ -109,16 +109,18 @@ def _originals(members: Sequence[Member]) -> dict[str, str]:
         for one in members
         for tag in (REPLACES, SUBSTITUTE_FOR)
         if (original := one.instance.tags.get(tag, "")) in by_name and original != one.name
-        if not _have_parted(one, by_name[original])
+        if not _have_parted(one, by_name[original], present)
     }
 
 
-def _have_parted(successor: Member, original: Member) -> bool:
+def _have_parted(successor: Member, original: Member, present: Collection[str]) -> bool:
     """Whether two VMs have gone to different pools, and not just one of them has the tag of a new pool first."""
     # The pool of a VM that has lost its tags is a guess, also after its adoption.
     if _is_free(successor) or _is_free(original) or original.adopted:
         return False
-    has_moved = FORMER_POOL in original.instance.tags
+    formers = {vm.instance.tags.get(FORMER_POOL) for vm in (successor, original)}
+    is_undone = len(formers) == 1 and not formers.isdisjoint(present)
+    has_moved = None not in formers and not is_undone
     have_met = _has_been_in(original, successor.pool) or _has_been_in(successor, original.pool)
     return has_moved and not have_met
 

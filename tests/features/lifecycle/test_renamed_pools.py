@@ -851,6 +851,33 @@ def test_parted_vms_share_no_place(left: dict[str, int], stalled: str | None) ->
     assert (web.stalled, web.names("create"), web.sent("delete")) == (stalled, [vm(6)], [])
 
 
+def test_two_renames_are_no_split() -> None:
+    """A successor that a lock has kept from the tags of two renames still shares the place of its original."""
+    web = RunningFleet(**pools(a=3), update=quick(), drain={"timeoutMinutes": 3})
+    web.ask(vm(3))
+    web.until(lambda: vm(4) in web.vms)
+    web.lock(vm(4), LockLevel.READ_ONLY)
+    web.edit(**pools(c=3))
+    web.one_pass()
+    web.edit(**pools(e=3))
+    web.run(20)
+    web.region.remove_lock(web.fleet.ref.instance_id(vm(4)))
+    web.run(40)
+    assert (web.stalled, web.names("create"), web.names("delete")) == (None, [vm(4)], [vm(3)])
+
+
+def test_undone_split_continues_replacement() -> None:
+    """If a split is undone at once, a successor and its original share their place again."""
+    web = RunningFleet(**pools(a=3), update=quick(), drain={"timeoutMinutes": 3})
+    web.edit(**pools(NEW, a=3))
+    web.until(lambda: vm(4) in web.vms)
+    web.edit(pools=[*pools(main=3)["pools"], *pools(NEW, canary=1)["pools"]])
+    web.run(1)
+    web.edit(**pools(NEW, a=3))
+    web.run(60)
+    assert (web.stalled, len(web.sent("create")), web.images) == (None, 3, {NEW: 3})
+
+
 def test_successor_follows_no_adopted_vm() -> None:
     """A VM that is adopted into another pool does not take its successor along, past the approval for their removed pool."""
     spec = pools(a=4, b=1)
