@@ -7,7 +7,7 @@ A number after the action is ``sent``, ``hooks_are_done`` or ``was_down``, which
 ``<3`` after an entry says that the start of its drain was postponed by three minutes. ``?r`` after the entry of a scale-in or
 a notice is the request that it has taken the place of, with ``+`` if that is a stop that was sent. ``*`` says that ``identity.lostZones``
 has asked for the replacement, which can take the place of a request too. A separate ``!`` is a person's drain that has not begun.
-These four stand apart, so that older versions skip them.
+``^`` is a provisional drain with ``--force``. These five stand apart, so that older versions skip them.
 
 Nothing is done to a VM before an observation has shown its entry, so that two controllers or a restarted one never disrupt more
 VMs at a time than allowed.
@@ -78,7 +78,7 @@ _ENTRY = re.compile(
     rf"(?:@(?P<drained>{tag_values.TIME})(?P<provisional>~?)(?P<stays>!?)|(?P<restoring>-))?(?:\+(?P<acted>{tag_values.TIME}))?"
     r"(?: <(?P<postponed>\d{1,6}))?"
     rf"(?: \?(?P<deferred>[a-z]?)(?:\+(?P<stopped>{tag_values.TIME}))?)?"
-    r"(?P<zone> \*)?(?P<drain_waits> !)?(?!\S)"
+    r"(?P<zone> \*)?(?P<drain_waits> !)?(?P<forced> \^)?(?!\S)"
 )
 _BUSY = frozenset({ProvisioningState.UPDATING, ProvisioningState.MIGRATING})
 _SWITCHING_OFF = frozenset({Action.STOP, Action.DEALLOCATE})
@@ -97,6 +97,7 @@ class DisruptionRecord:
         drained_at: When its drain began.
         postponed: By how many minutes that is later than first recorded, because the hooks could not be called in time.
         is_provisional: The load balancers or the hooks may not know of the drain yet, so that its time has not started.
+        is_forced: A person has overridden the floor for the drain.
         stays_drained: A person asked for a drain before the action, so it stays drained afterwards. That drain may still wait.
         restoring: Its drain is being undone.
         acted_at: When the action was requested. It is written before the request, which is therefore never repeated.
@@ -125,6 +126,7 @@ class DisruptionRecord:
     deferred: Action | None = None
     stopped_at: datetime | None = None
     is_for_zone: bool = False
+    is_forced: bool = False
 
     @property
     def text(self) -> str:
@@ -148,6 +150,7 @@ class DisruptionRecord:
             f"+{tag_values.format_start(self.stopped_at)}" if self.stopped_at else "",
             " *" * self.is_for_zone,
             " !" * (self.stays_drained and not self.has_lasting_drain),
+            " ^" * (self.is_forced and self.is_provisional and self.drained_at is not None),
         )
         return "".join(parts)
 
@@ -160,6 +163,11 @@ class DisruptionRecord:
     def hooks_act_from(self) -> datetime | None:
         """The earliest time at which the hooks of its drain may be called, and so make the probe fail."""
         return self.first_drained_at and self.first_drained_at - START_ROUNDING
+
+    @property
+    def may_be_refused(self) -> bool:
+        """Whether the floor is asked again before the first request of the drain."""
+        return self.is_provisional and not self.is_forced
 
     @property
     def has_no_traffic(self) -> bool:
@@ -268,7 +276,14 @@ class DisruptionRecord:
         if self.drained_at is not None:
             return self
         start = tag_values.next_minute(now)
-        return replace(self, drained_at=start, postponed=0, is_provisional=True, restoring=False)
+        return replace(
+            self,
+            drained_at=start,
+            postponed=0,
+            is_provisional=True,
+            is_forced=False,
+            restoring=False,
+        )
 
     def with_drain_of(self, before: DisruptionRecord) -> DisruptionRecord:
         """Return the record that continues the drain of another one."""
@@ -277,6 +292,7 @@ class DisruptionRecord:
             drained_at=before.drained_at,
             postponed=before.postponed,
             is_provisional=before.is_provisional,
+            is_forced=before.is_forced,
         )
 
     def undrained(self, *, also_of_person: bool = False) -> DisruptionRecord:
@@ -363,6 +379,7 @@ def _record(key: str, entry: re.Match[str]) -> DisruptionRecord:
         drained_at=tag_values.parse_time(entry["drained"]),
         postponed=int(entry["postponed"] or 0),
         is_provisional=bool(entry["provisional"]),
+        is_forced=bool(entry["forced"]),
         stays_drained=bool(entry["stays"] or entry["drain_waits"]),
         restoring=bool(entry["restoring"]),
         acted_at=tag_values.parse_time(entry["acted"]),

@@ -116,7 +116,7 @@ def draining(
     if is_off(member.instance, context.now):
         return replace(record, is_provisional=False), DrainState()
     if record.is_provisional and record.drained_at and context.now > record.drained_at:
-        record = started_now(context, record)
+        record = _started_now(context, record)
     if not one.is_imminent and (too_early := _too_early(context, member, record)):
         return record, too_early
     pools = _pools(context, member, enabled=False)
@@ -158,7 +158,7 @@ def is_unfinished(context: PlanningContext, one: Candidate, record: DisruptionRe
     return bool(record.is_provisional or state.stops or awaits_hooks)
 
 
-def started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
+def _started_now(context: PlanningContext, record: DisruptionRecord) -> DisruptionRecord:
     """Return the record of a drain whose time begins now. Its hooks may have been called before a crash, so it keeps its id."""
     first, start = record.first_drained_at, tag_values.next_minute(context.now)
     postponed = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from controller.core.disruption import disruption_records, drain
+from controller.core.disruption import disruption_records
 from controller.core.gate.commands import refusal
 from controller.core.model import tag_values
 from controller.spec.values import Action
@@ -36,14 +36,10 @@ def records_before_request(
 
     def started(record: DisruptionRecord) -> DisruptionRecord:
         if action is Action.DRAIN:
-            # The floor is checked before a provisional drain begins. It knows nothing of ``--force``.
-            is_forced = bool(refusal(context, member, action))
+            # Only ``--force`` gets here despite a refusal.
             begun = record.draining(context.now)
-            if is_forced and begun.is_provisional:
-                begun = drain.started_now(context, begun)
-            return replace(
-                begun, waits=False, is_provisional=begun.is_provisional and not is_forced
-            )
+            is_forced = begun.is_forced or bool(refusal(context, member, action))
+            return replace(begun, waits=False, is_forced=is_forced)
         return replace(record, waits=False, acted_at=moment)
 
     return tuple(started(record) if record.key == key else record for record in found)

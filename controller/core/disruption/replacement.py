@@ -237,7 +237,7 @@ class _Advancer:
         """A VM whose drain is only recorded has its connections until this pass takes them."""
         context, name = self._context, member.name
         record = context.disruption_records.get(name)
-        if record and record.is_provisional and record.drained_at:
+        if record and record.may_be_refused and record.drained_at:
             is_out = name in self.gate.ledger.admitted or is_under_way(context, member, record)
             return not is_out and context.health[name] is not Answer.NO
         return context.serving[name] is not Answer.NO

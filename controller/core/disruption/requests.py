@@ -51,7 +51,7 @@ def find_requests(context: PlanningContext) -> Iterator[Candidate]:
         if (
             record.action is Action.DRAIN
             and record.drained_at
-            and not (record.waits or record.is_provisional)
+            and not (record.waits or record.may_be_refused)
         ):
             words = f"it stays drained until {suggest('drain --cancel', context.fleet.title, member.name)}"
             yield candidate.hindered(Blocked(Prevented.SWITCHED_OFF, words), Effect.RESTS)

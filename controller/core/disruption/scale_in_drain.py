@@ -176,7 +176,7 @@ class _Drainer:
         pool = context.pools.get(one.member.name)
         is_short = None in self._short or (pool is not None and pool.name in self._short)
         has_begun = (
-            before is not None and before.drained_at is not None and not before.is_provisional
+            before is not None and before.drained_at is not None and not before.may_be_refused
         )
         # The time of a drain also runs while a backend pool refuses to take part.
         is_out = has_begun and drain.is_out_of_service(context, one.member)

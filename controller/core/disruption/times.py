@@ -246,16 +246,10 @@ def closing_after(
 def _may_be_closed_next(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
     """Whether hooks are about to be called for a VM that is not down."""
     before = context.disruption_records.get(member.name)
-    begins = record.is_provisional or (before is not None and _may_have_just_begun(before))
+    begins = record.is_provisional or (before is not None and before.is_provisional)
     is_down = context.health.get(member.name) is Answer.NO
     was_down = is_down and not hung.failed_after_call(context, member)
     return bool(begins and record.drained_at and not was_down and drain_hooks.of_spec(context))
-
-
-def _may_have_just_begun(record: DisruptionRecord) -> bool:
-    """Whether the hooks of a drain may not have acted yet. A person's drain with ``--force`` is never provisional."""
-    is_unfinished = not (record.hooks_are_done or record.acted_at)
-    return record.is_provisional or (record.is_drain_wanted and is_unfinished)
 
 
 def _may_still_be_closed(context: PlanningContext, member: Member) -> bool:

@@ -54,7 +54,7 @@ def is_under_way(context: PlanningContext, member: Member, record: DisruptionRec
 
 def is_only_recorded(context: PlanningContext, member: Member, record: DisruptionRecord) -> bool:
     """Whether a drain is recorded, but its VM still has its connections."""
-    is_unsent = record.is_provisional and record.acted_at is None
+    is_unsent = record.may_be_refused and record.acted_at is None
     return is_unsent and member.name not in _without_traffic(context)
 
 

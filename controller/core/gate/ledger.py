@@ -219,7 +219,7 @@ def _is_interrupted(context: PlanningContext, name: str) -> bool:
         record.action is Action.DRAIN or record.acted_at is not None
     )
     stays_out = (is_taken or record.stays_drained) and not (
-        record.is_provisional or record.restoring
+        record.may_be_refused or record.restoring
     )
     would_serve = context.health[name] is not Answer.NO and name not in context.unreached
     return would_serve and not stays_out

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from controller.core.model.disruptions import Stage
 from controller.core.model.hooks import HookCall, HookPhase, HookResult
 from controller.engine.actions.table import ActionName
 from controller.spec.values import Action
@@ -320,6 +321,30 @@ def test_end_of_a_forced_drain(action: Action, go_on: str) -> None:
     assert web.kinds(vm(1))[:2] == ["drain", "restore"]
     assert not web.sent("restart")
     assert all(request.serving for request in web.sent("delete"))
+
+
+def test_forced_drain_gets_its_whole_timeout() -> None:
+    """The hooks of `drain --force` get their time from the first pass, however late that comes."""
+    web = ClosingFleet(replicas=1)
+    command(web, ActionName.DRAIN, instance=vm(1), force=True)
+    web.skip(60)
+    web.run(4)
+    assert web.kinds(vm(1)) == ["drain"]
+    assert [work.stage for work in web.plan.disruptions] == [Stage.DRAINING]
+
+
+@pytest.mark.parametrize("go_on", ["run", "from_cron"])
+def test_death_during_a_persons_drain(go_on: str) -> None:
+    """A VM that passes its probe despite pending hooks and then dies is repaired, although ``Cancel`` fails."""
+    web = ClosingFleet(fails_probe=False, repair={"graceMinutes": 3, "actions": ["Replace"]})
+    web.edit(drain=web.spec["drain"] | {"timeoutMinutes": 60, "onFailure": "Wait"})
+    command(web, ActionName.DRAIN, instance=vm(1))
+    getattr(web, go_on)(25)
+    web.region.make_unhealthy(vm(1))
+    web.hooks.scripts["close"] = HookResult.FAILED
+    command(web, ActionName.DRAIN, instance=vm(1), cancel=True)
+    web.run(20)
+    assert web.sent("create")
 
 
 def test_request_right_after_a_forced_drain() -> None:

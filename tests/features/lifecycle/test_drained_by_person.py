@@ -258,15 +258,17 @@ def test_waiting_drain_keeps_its_vote() -> None:
 
 
 def test_forced_drain_gets_its_time() -> None:
-    """The time of a drain that has waited long begins when a person forces it."""
+    """The time of a drain that has waited long does not begin before a person forces it."""
     web = _with_waiting_drain()
     web.ask(vm(1), action=Action.RESTART)
     web.run(20)
     now = web.region.clock.now
     context = observe_context(web.fleet, web.last.observed, web.memory, now)
-    (record,) = records_before_request(context, context.observed.owned[0], Action.DRAIN)
-    assert not record.is_provisional
-    assert record.drained_at >= now
+    forced = records_before_request(context, context.observed.owned[0], Action.DRAIN)
+    web.write_tags(web.tags | {tags.LEAVING: format_records(forced)})
+    web.missing = 2
+    web.until(lambda: web.sent("drain"), minutes=3)
+    assert web.disruption_records[vm(1)].drained_at >= now
 
 
 def test_zone_outlasts_a_rollback() -> None:
