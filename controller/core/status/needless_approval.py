@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.disruption.disruption_notes import PROGRESS_DEADLINE
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from controller.core.context.planning_context import PlanningContext
+    from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.steps import Plan
 
 
@@ -60,7 +62,7 @@ def surplus_is_leaving(
 
 
 def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
-    """Return the VMs whose drain for a quarantine goes on, or follows work that does. One that takes long may have requests that keep failing."""
+    """Return the VMs whose drain for a quarantine goes on, or follows work that does."""
     if read_only_lock(context.fleet.ref.id, context.observed.locks):
         return set()  # The scale set cannot record a quarantine.
     entries = read_entries(context.observed)
@@ -68,7 +70,7 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
         name
         for name, record in context.disruption_records.items()
         if record.key in entries and record.action is Action.DRAIN
-        if context.now - (record.first_drained_at or context.now) < PROGRESS_DEADLINE
+        if not _is_late(context, record)
     }
     continues = _goes_on_without_approval(context, plan)
     return in_time & {
@@ -78,6 +80,16 @@ def _entering_quarantine(context: PlanningContext, plan: Plan) -> set[str]:
         or (work.stage is Stage.DRAINING and not work.needs_person)
         or (work.waits.reason in BEHIND_OTHERS and continues)
     }
+
+
+def _is_late(context: PlanningContext, record: DisruptionRecord) -> bool:
+    """Whether a drain should long have begun, or become a quarantine. A plan cannot tell failing requests from missing passes."""
+    drain = context.fleet.drain
+    due = record.first_drained_at if record.is_provisional else record.drained_at
+    if due and drain and drain.hooks and not record.is_provisional:
+        # Without hooks, a quarantine does not wait for the timeout.
+        due += timedelta(minutes=drain.timeout_minutes)
+    return due is not None and context.now - due >= PROGRESS_DEADLINE
 
 
 def _goes_on_without_approval(context: PlanningContext, plan: Plan) -> bool:

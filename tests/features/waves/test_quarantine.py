@@ -262,9 +262,9 @@ def test_substitute_in_gap_keeps_spare_zone(how: str, minutes: int) -> None:
     assert (web.last.converged, web.names("delete")) == (True, [vm(4)])
 
 
-def _adopt_during_drain(answer: HookResult) -> RunningFleet:
+def _adopt_during_drain(answer: HookResult, **more: object) -> RunningFleet:
     """Adopt a VM into a full pool while another one is being drained for its quarantine."""
-    drain = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"}
+    drain = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"} | more
     web = RunningFleet({"leave": answer}, drain=drain)
     web.missing = 1
     create_by_hand(web, "db1", "1", {})
@@ -412,6 +412,45 @@ def test_failing_drain_hides_no_approval(call: Call, error: CallFailure) -> None
     web.scenario(failures=(CallFault(call, error, times=9999),))
     web.stalls_of_single_passes(12)
     assert web.stalled == "ApprovalNeeded"
+
+
+@pytest.mark.parametrize("process", ["daemon", "single passes"])
+def test_long_drain_makes_room(process: str) -> None:
+    """The fleet is not stalled while a hook uses the time that the spec gives it."""
+    web = _adopt_during_drain(HookResult.PENDING, timeoutMinutes=30, onFailure="Continue")
+    if process == "daemon":
+        web.until(lambda: web.stalled or web.last.converged)
+    else:
+        assert not any(web.stalls_of_single_passes(14))
+    assert (web.stalled, web.last.converged, web.sent("create", "delete")) == (None, True, [])
+
+
+def test_long_drain_makes_room_until_its_timeout() -> None:
+    """With ``onFailure: Wait``, the approval is asked for when the drain is overdue."""
+    web = _adopt_during_drain(HookResult.PENDING, timeoutMinutes=30)
+    began = web.minute
+    web.until(lambda: web.stalled)
+    assert web.stalled == "ApprovalNeeded"
+    assert 30 <= web.minute - began <= 35
+
+
+def test_unrecorded_quarantine_hides_no_approval() -> None:
+    """Single passes ask for the approval if the scale set cannot be written any more after the drain has begun."""
+    web = _adopt_during_drain(HookResult.PENDING, onFailure="Continue")
+    web.until(lambda: not web.disruption_records[vm(1)].is_provisional)
+    web.scenario(failures=(CallFault(Call.PUT_GROUP, CallFailure.SERVER_ERROR, times=9999),))
+    assert web.stalls_of_single_passes(6)[3:] == ["ApprovalNeeded"] * 3
+
+
+def test_late_drain_makes_room_once_it_has_begun() -> None:
+    """A drain that has not begun for ten minutes may never begin, so the approval is asked for, but only until it does."""
+    web = _adopt_during_drain(HookResult.PENDING, onFailure="Continue")
+    web.skip(17)
+    web.one_pass()
+    assert web.stalled == "ApprovalNeeded"
+    web.until(lambda: not web.disruption_records[vm(1)].is_provisional)
+    web.until(lambda: web.stalled or web.last.converged)
+    assert (web.stalled, web.sent("create", "delete")) == (None, [])
 
 
 @pytest.mark.parametrize("number", [1, 2, 3])

@@ -168,7 +168,7 @@ def unseen_is_unknown(
 
 
 def plan_is_reported(
-    _: GroundTruth, report: PassReport, reported: ConditionHistory, __: FleetView
+    truth: GroundTruth, report: PassReport, reported: ConditionHistory, _: FleetView
 ) -> Iterator[str]:
     """I21: a plan with steps is reported as Reconciling, a blocked change by its condition, a missing approval as Stalled."""
     plan = report.plan
@@ -194,9 +194,14 @@ def plan_is_reported(
     surplus = plan.observed - plan.desired
     is_large = plan.desired > 0 and _is_large(surplus, plan.desired)
     becomes_small = is_large and not _is_large(surplus - failed, plan.desired)
-    leaving = failed + len(_entering_quarantine(plan, report.observed))
+    fleet = truth.world.repository.known.get(reported.digest)
+    hook_minutes = fleet.drain.timeout_minutes if fleet and fleet.drain and fleet.drain.hooks else 0
+    quarantined = _entering_quarantine(plan, report.observed, hook_minutes)
+    leaving = failed + len(quarantined)
     needs_person = report.awaits_approval and not (0 < surplus <= leaving or becomes_small)
-    needs_person = needs_person and not _room_is_made_for_adopted(plan, report.observed)
+    needs_person = needs_person and not _room_is_made_for_adopted(
+        plan, report.observed, quarantined
+    )
     needs_person = needs_person and not _only_failures_exceed_spec(plan, report.observed)
     if needs_person and reported.condition("Stalled").status is not ConditionStatus.TRUE:
         yield "an approval is missing, but Stalled is not True"
@@ -227,14 +232,19 @@ def _protected(plan: Plan) -> set[str | None]:
     return {one.instance for one in plan.blocked if one.reason in protections}
 
 
-def _entering_quarantine(plan: Plan, observed: Observed) -> set[str]:
-    """Return the members whose quarantine was requested, and whose drain is moving and began less than ten minutes ago."""
+def _entering_quarantine(plan: Plan, observed: Observed, hook_minutes: int) -> set[str]:
+    """Return the members whose quarantine was requested, and whose drain is moving. It has ten minutes to begin, and ten after the time of its hooks."""
     requested = {vm.name for vm in observed.owned if key_of(vm) in read_entries(observed)}
     long_ago = observed.observed_at - timedelta(minutes=10)
     requested -= {
         name
         for name, record in records_by_name(observed).items()
-        if record.first_drained_at and record.first_drained_at <= long_ago
+        if record.drained_at
+        if (
+            record.first_drained_at <= long_ago
+            if record.is_provisional
+            else record.drained_at + timedelta(minutes=hook_minutes) <= long_ago
+        )
     }
     # Its turn comes when the work on other VMs is done. I37 finds a fleet that has stopped.
     is_busy = any(step not in plan.held for step in _changes(plan)) or any(
@@ -266,7 +276,7 @@ def _just_lost_power_state(plan: Plan, observed: Observed) -> set[str]:
     return hidden & {name for name, found in states if found.since and found.since > long_ago}
 
 
-def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
+def _room_is_made_for_adopted(plan: Plan, observed: Observed, quarantined: set[str]) -> bool:
     """Whether the pools with adopted VMs are too large only by failed creations, quarantines and substitutes, and others shrink little."""
     if plan.approval is None or "spec.adopt" not in plan.approval.why:
         return False
@@ -278,7 +288,6 @@ def _room_is_made_for_adopted(plan: Plan, observed: Observed) -> bool:
         ending = (one for one in plan.blocked if one.reason is Prevented.HELD and one.until)
         kept -= {one.instance for one in ending}
     # A quarantine deletes nothing, so a delete lock does not stop it.
-    quarantined = _entering_quarantine(plan, observed)
     kept -= quarantined - {one.instance for one in plan.blocked if "ReadOnly" in one.detail}
     free = (vm for vm in counted if vm.name not in kept)
     going = {vm.name for vm in counted if classify(vm.instance, now) in failures} | quarantined
