@@ -200,7 +200,7 @@ class Ending:
                 del self._stalls[ref.name]
             if outcomes.lacks_vm_during_suspension(it.fleet, report):
                 continue
-            if outcomes.grows_after_quarantine(report):
+            if outcomes.grows_after_quarantine(report) or outcomes.quarantine_begins_late(report):
                 continue
             if outcomes.lacks_template_of_other_daemon(world, report):
                 continue

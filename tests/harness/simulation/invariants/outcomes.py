@@ -9,7 +9,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from controller.core.cost.record import parse_record
+from controller.core.disruption.disruption_records import records_by_name
 from controller.core.disruption.operations_record import key_of_operation, parse_operations
+from controller.core.disruption.quarantine_record import read_entries
 from controller.core.disruption.streaks import parse_streaks
 from controller.core.model import tag_values, tags
 from controller.core.model.conditions import ConditionStatus
@@ -710,6 +712,19 @@ def grows_after_quarantine(stall: PassReport) -> bool:
     allowed = parse_record(tag_values.joined(observed.scale_set.tags, tags.COST)).total()
     is_at_limit = condition(stall, "Stalled").reason == Prevented.COST_LIMIT
     return is_at_limit and allowed <= plan.observed < plan.desired
+
+
+def quarantine_begins_late(stall: PassReport) -> bool:
+    """Whether an approval is asked for beside a quarantine whose drain has not begun for ten minutes: docs/concepts/reliability.md."""
+    observed = stall.observed
+    if observed is None or condition(stall, "Stalled").reason != "ApprovalNeeded":
+        return False
+    long_ago, entries = observed.observed_at - timedelta(minutes=10), read_entries(observed)
+    return any(
+        record.first_drained_at and record.first_drained_at <= long_ago
+        for record in records_by_name(observed).values()
+        if record.key in entries and record.action is Action.DRAIN and record.is_provisional
+    )
 
 
 def lacks_template_of_other_daemon(world: World, stall: PassReport) -> bool:
