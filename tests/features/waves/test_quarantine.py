@@ -442,7 +442,7 @@ def test_unrecorded_quarantine_hides_no_approval() -> None:
     assert web.stalls_of_single_passes(6)[3:] == ["ApprovalNeeded"] * 3
 
 
-def test_late_drain_makes_room_once_it_has_begun() -> None:
+def test_late_drain_makes_room_once_begun() -> None:
     """A drain that has not begun for ten minutes may never begin, so the approval is asked for, but only until it does."""
     web = _adopt_during_drain(HookResult.PENDING, onFailure="Continue")
     web.skip(17)
