@@ -94,10 +94,13 @@ class Surroundings:
 
 
 class _Name(NamedTuple):
+    """``placeholders`` have the values that the source was opened with, so a renamed fleet gets a new source."""
+
     key: str
     pool: str
     metric: str
-    is_idle: bool = False
+    is_idle: bool
+    placeholders: frozendict[str, str]
 
 
 def open_source(
@@ -151,7 +154,8 @@ class Sampler:
         # A spec that an earlier process has accepted was not checked against this config file.
         if why := (idle_refusal if is_idle else refusal)(fleet, metric, self._settings.defined):
             return Series(problem=why)
-        name, now = _Name(key_of(fleet), pool, metric, is_idle), self._around.clock.now
+        values = frozendict(placeholder_values(fleet, pool))
+        name, now = _Name(key_of(fleet), pool, metric, is_idle, values), self._around.clock.now
         if name not in self._feeds:
             if self._is_closed:
                 return Series(started=now)
@@ -174,19 +178,16 @@ class Sampler:
     async def _follow(self, name: _Name) -> None:
         """Read a metric until its spec no longer names it, or another process holds the fleet. Then forget it."""
         around, feed = self._around, self._feeds[name]
-        clock, values = around.clock, None
+        clock = around.clock
         spread = INTERVAL_SECONDS * min(1.0, (len(self._feeds) - 1) / _STARTS_PER_INTERVAL)
         try:
             await clock.sleep(spread * around.rng.random())
             while found := self._wanted(name):
                 (fleet, report), rules = found
-                values = values or placeholder_values(fleet, name.pool)
-                if placeholder_values(fleet, name.pool) != values:
-                    return
                 if report is None:
                     await clock.sleep(_OBSERVATION_SECONDS)
                     continue
-                due = clock.elapsed + self._interval(feed.definition, values)
+                due = clock.elapsed + self._interval(feed.definition, name.placeholders)
                 try:
                     async with place_for(feed.definition.access.command):
                         await self._read(name, fleet, report, rules)
@@ -202,6 +203,8 @@ class Sampler:
         """Return the fleet if it still uses a metric, and the rules for which it does; none for ``idleFirst``."""
         held = self._around.held(name.key)
         if held is None or held.fleet.absent:
+            return None
+        if placeholder_values(held.fleet, name.pool) != name.placeholders:
             return None
         if name.is_idle:
             has_pool = any(one.name == name.pool for one in held.fleet.pools)

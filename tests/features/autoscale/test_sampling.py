@@ -116,6 +116,35 @@ def test_fleets_with_the_same_name(tmp_path: Path) -> None:
 
 
 @dataclass(eq=False)
+class SlowAzure(RecordingProvider):
+    """Takes ten seconds for each read."""
+
+    async def on_read[T](self, call: Call, call_next: Callable[[], Awaitable[T]]) -> T:
+        await self.clock.sleep(10)
+        return await super().on_read(call, call_next)
+
+
+@pytest.mark.parametrize("seconds", [5, 300])
+def test_renamed_fleet_reads_its_own_metric(tmp_path: Path, seconds: int) -> None:
+    """A fleet that is renamed during its first pass, or later, follows the metric of its new name."""
+    autoscaled(tmp_path, PLAIN, cpu=60)
+    spec = tmp_path / "specs" / "web.yaml"
+    spec.write_text(spec.read_text().replace("azure: {", "azure: {scaleSet: web, "))
+
+    async def script(setup: ServiceSetup) -> int:
+        await setup.host.sleep(seconds)
+        spec.write_text(spec.read_text().replace("name: web", "name: shop", 1))
+        setup.service.rescan()
+        for _ in range(10):
+            publish(setup, "web", cpu=60)
+            publish(setup, "shop", cpu=230)
+            await setup.host.sleep(30)
+        return count(setup, "shop")
+
+    assert run_sampled(tmp_path, script, around=SlowAzure)[1] == 4
+
+
+@dataclass(eq=False)
 class SilentMonitor(RecordingProvider):
     """Never answers a question about a metric."""
 
