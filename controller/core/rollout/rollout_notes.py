@@ -282,6 +282,9 @@ def _ends_in_pause(work: Disruption, trusted: Collection[str]) -> bool:
     """Whether the change or removal of a VM has begun and goes on. Until its drain, that takes a ``trusted`` successor."""
     if work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED}:
         return False
+    if work.needs_person and work.reason is Reason.DRIFTED:
+        # Other work reports its own stall.
+        return False
     is_under_way = work.stage in {Stage.DRAINING, Stage.IN_PROGRESS}
     # A VM that returns to service keeps its mark, and is drained again.
     is_marked = work.stage in {Stage.MARKED, Stage.RESTORING}

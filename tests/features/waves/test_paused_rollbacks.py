@@ -6,9 +6,12 @@ from itertools import groupby
 
 import pytest
 
+from controller.core.model.hooks import HookResult
+from providers.base import Health
 from providers.simulated.world.scenario import CreationFault, CreationOutcome
 from tests.features.lifecycle.test_promises import Web
 from tests.harness.running_fleet import NEW, quick, template, vm
+from tests.harness.tangled_fleet import set_health
 
 pytestmark = pytest.mark.slow
 
@@ -121,3 +124,23 @@ def test_suspension_keeps_a_paused_rollback_stalled() -> None:
     until = f"{web.region.clock.at(2 * 86400):%FT%TZ}"
     web.edit(suspend=[{"process": "delete", "owner": "ops", "reason": "audit", "until": until}])
     assert _stalls(web, 30) == ["RolledBack"]
+
+
+@pytest.mark.parametrize("health", [Health.HEALTHY, Health.UNKNOWN])
+def test_stuck_drain_stalls_a_paused_rollback(health: Health) -> None:
+    """The overdue drain of its last VM stalls a paused rollback, also while the successor is silent."""
+    drain = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"}
+    web = Web({"leave": HookResult.DONE}, replicas=4, update=quick(120), drain=drain)
+    web.edit(NEW)
+    web.until(lambda: web.sent("delete"))
+    web.run(3)
+    web.forget()
+    web.hooks.scripts["leave"] = HookResult.PENDING
+    set_health(web, vm(5), Health.UNKNOWN)
+    web.missing = 2
+    web.command("undo")
+    web.until(lambda: web.sent("drain"))
+    web.command("pause")
+    set_health(web, vm(6), health)
+    web.run(60)
+    assert (web.waits, web.stalled) == ({"DrainStuck"}, "RolledBack")
