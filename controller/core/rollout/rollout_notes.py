@@ -282,9 +282,6 @@ def _ends_in_pause(work: Disruption, trusted: Collection[str]) -> bool:
     """Whether the change or removal of a VM has begun and goes on. Until its drain, that takes a ``trusted`` successor."""
     if work.waits and work.waits.reason in {Prevented.PAUSED, Prevented.SUSPENDED}:
         return False
-    if work.needs_person and work.reason is Reason.DRIFTED:
-        # Other work reports its own stall.
-        return False
     is_under_way = work.stage in {Stage.DRAINING, Stage.IN_PROGRESS}
     # A VM that returns to service keeps its mark, and is drained again.
     is_marked = work.stage in {Stage.MARKED, Stage.RESTORING}
@@ -411,18 +408,28 @@ def _running(
         until = broken.until or _repaired_at(draft, members.updated(context, pool, progress))
         is_late = until is None or until <= context.now
         return replace(found, waits=broken.detail, until=None if is_late else until, stuck=is_late)
-    if starting := _starting(context, pool, progress):
-        return replace(found, waits=starting.detail, until=starting.until, stuck=starting.stalls)
-    if _is_left_without_trial(context, pool, progress):
-        return replace(found, waits=_ALL_OFF, held=True)
-    if baking := _baking(context, pool, progress):
-        return replace(found, waits=baking[0], until=baking[1])
+    has_stuck_drain = any(one.waits and one.waits.reason is Prevented.DRAIN_STUCK for one in own)
+    if not has_stuck_drain and (on_trial := _on_trial(found, context, pool, progress)):
+        return on_trial
     found = _waiting(found, own, draft)
     if not own and (hidden := _obstacle_behind_rest(context, pool, draft)):
         found = replace(found, waits=hidden.detail, until=None, stuck=True)
     elif not found.waits and (older := _older_vms_down(context, pool, progress, draft)):
         found = replace(found, waits=older.detail, stuck=older.stalls)
     return found
+
+
+def _on_trial(
+    found: PoolRollout, context: PlanningContext, pool: Pool, progress: Progress
+) -> PoolRollout | None:
+    """Add that new VMs have yet to start, bake or pass the gate; None if they have done so."""
+    if starting := _starting(context, pool, progress):
+        return replace(found, waits=starting.detail, until=starting.until, stuck=starting.stalls)
+    if _is_left_without_trial(context, pool, progress):
+        return replace(found, waits=_ALL_OFF, held=True)
+    if baking := _baking(context, pool, progress):
+        return replace(found, waits=baking[0], until=baking[1])
+    return None
 
 
 def _older_vms_down(

@@ -1,4 +1,4 @@
-"""A paused rollback stalls its fleet unless the work on its last VMs has begun and goes on."""
+"""A paused rollback stalls its fleet unless the work on its last VMs has begun and goes on. A stuck drain does not go on."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from tests.harness.tangled_fleet import set_health
 pytestmark = pytest.mark.slow
 
 SKIPPED = "30.0.1"
+WAITING_DRAIN = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"}
 
 
 def _with_new_version(updated: int) -> Web:
@@ -127,10 +128,10 @@ def test_suspension_keeps_a_paused_rollback_stalled() -> None:
 
 
 @pytest.mark.parametrize("health", [Health.HEALTHY, Health.UNKNOWN])
-def test_stuck_drain_stalls_a_paused_rollback(health: Health) -> None:
-    """The overdue drain of its last VM stalls a paused rollback, also while the successor is silent."""
-    drain = {"timeoutMinutes": 5, "hooks": ["leave"], "onFailure": "Wait"}
-    web = Web({"leave": HookResult.DONE}, replicas=4, update=quick(120), drain=drain)
+@pytest.mark.parametrize(("is_paused", "stalled"), [(True, "RolledBack"), (False, "DrainStuck")])
+def test_stuck_drain_stalls_a_rollback(health: Health, stalled: str, *, is_paused: bool) -> None:
+    """The overdue drain of its last VM stalls a rollback, also while the successor is silent."""
+    web = Web({"leave": HookResult.DONE}, replicas=4, update=quick(120), drain=WAITING_DRAIN)
     web.edit(NEW)
     web.until(lambda: web.sent("delete"))
     web.run(3)
@@ -140,7 +141,17 @@ def test_stuck_drain_stalls_a_paused_rollback(health: Health) -> None:
     web.missing = 2
     web.command("undo")
     web.until(lambda: web.sent("drain"))
-    web.command("pause")
+    if is_paused:
+        web.command("pause")
     set_health(web, vm(6), health)
     web.run(60)
-    assert (web.waits, web.stalled) == ({"DrainStuck"}, "RolledBack")
+    assert "DrainStuck" in web.waits
+    assert web.stalled == stalled
+
+
+def test_bake_time_hides_no_stuck_drain() -> None:
+    """An overdue drain stalls a rollout at once, although its first step has two hours to go."""
+    web = Web({"leave": HookResult.PENDING}, replicas=4, update=quick(120), drain=WAITING_DRAIN)
+    web.edit(NEW)
+    web.until(lambda: web.sent("drain"))
+    assert _stalls(web, 30) == [None, "DrainStuck"]
