@@ -118,6 +118,7 @@ class DisruptionChecker(InvariantChecker):
         approved_victims: The VMs that a scale-in has marked under an approved spec, and not given back since.
         scaled_in_early: The VMs that a scale-in has deleted before they served.
         workers_scaled_in: The workers that a scale-in has deleted while all VMs in the fullest zone of their pool were busy.
+        drained_scaled_in: The VMs that a person had drained, and that a scale-in has deleted while all serving VMs were needed.
         places_given_up: For each fleet, how many places were waiting for a successor when a lower count ended them.
         old_vms_taken: The VMs of a migration's old set that a process has drained or deallocated at some time.
         drains_begun: The start of the pass that last began the drain of each VM.
@@ -153,6 +154,7 @@ class DisruptionChecker(InvariantChecker):
         self.approved_victims: dict[str, set[str]] = {}
         self.scaled_in_early: set[str] = set()
         self.workers_scaled_in: set[str] = set()
+        self.drained_scaled_in: set[str] = set()
         self.places_given_up: Counter[str] = Counter()
         self._counts_with_vacancy: dict[str, dict[str, int]] = {}
         self.drains_begun: dict[str, float] = {}
@@ -530,6 +532,9 @@ class DisruptionChecker(InvariantChecker):
             busy = self.world.workload.busy_before(self.drains_begun.get(name, self.world.now))
             if fullest and name not in fullest and fullest <= busy:
                 self.workers_scaled_in.add(name)
+        is_asked = (name, Action.DRAIN) in self.asked
+        if is_asked and _goes_for_serving_vm(fleet, moments[-1], name):
+            self.drained_scaled_in.add(name)
 
     def sending(self, process: Process, change: Change) -> None:
         """Check a change, for each VM that it disrupts."""
@@ -824,6 +829,17 @@ def _in_fullest_zones(fleet: Fleet, moment: Moment, name: str) -> set[str]:
     own = [vm for vm in moment.members.values() if pool_of(fleet, vm) is pool]
     zones = Counter(map(domain_of, own))
     return {vm.name for vm in own if zones[domain_of(vm)] == max(zones.values())}
+
+
+def _goes_for_serving_vm(fleet: Fleet, moment: Moment, name: str) -> bool:
+    """Whether a drained VM is outside the fullest zones of its pool, in which all VMs serve and are needed."""
+    fullest, serving = _in_fullest_zones(fleet, moment, name), moment.healthy - moment.drained
+    if not fullest or name in fullest or name not in moment.drained or not fullest <= serving:
+        return False
+    fleet = with_most_vms(fleet, [moment])
+    pool = pool_of(fleet, moment.members[name])
+    own = {vm.name for vm in moment.members.values() if pool_of(fleet, vm) is pool}
+    return pool is not None and len(own & serving) <= pool.replicas
 
 
 def _disrupted_by(change: Change) -> dict[str, Action]:

@@ -977,7 +977,7 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
 
     Each lost VM may have moved: its zone has one less, and another one more. If the count falls at the end of an override, so
     may a VM that was deleted before its successor served, but only for ``maxSkew``: docs/concepts/placement.md. The same holds for
-    an idle worker that goes in place of a busy one: docs/concepts/workers.md.
+    a drained VM that goes in place of a serving one, and an idle worker in place of a busy one: docs/concepts/workers.md.
     """
     # A migration is remembered while its first VMs are still being created.
     never_worked = before.members.keys() - it.world.checker.began_to_work.keys()
@@ -985,11 +985,12 @@ def promises_are_kept(it: Situation, before: Moment) -> Iterator[str]:
     early = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.scaled_in_early)
     early += it.world.checker.places_given_up[it.fleet.ref.name]
     unreplaced = min(early, limits_of(it.fleet, None).missing) if it.world.events.overrides else 0
-    idle = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in it.world.checker.workers_scaled_in)
-    idle = idle if it.world.events.overrides else 0
+    instead = it.world.checker.workers_scaled_in | it.world.checker.drained_scaled_in
+    swapped = sum(vm.startswith(f"{it.fleet.ref.name}-") for vm in instead)
+    swapped = swapped if it.world.events.overrides else 0
     was, now = (dict(_broken_promises(it.fleet, moment)) for moment in (before, it.now))
     for promise, excess in now.items():
-        allowed = 2 * (moved + unreplaced + idle) if promise.startswith("maxSkew") else moved
+        allowed = 2 * (moved + unreplaced + swapped) if promise.startswith("maxSkew") else moved
         if excess > max(0, was.get(promise, 0)) + allowed:
             zones = [Counter(map(domain_of, at.members.values())) for at in (before, it.now)]
             yield f"{promise} is worse than before: {dict(zones[0])} became {dict(zones[1])}"
