@@ -520,6 +520,7 @@ def _waiting(found: PoolRollout, own: Sequence[Disruption], draft: PlanDraft) ->
     waiting = [(one, one.waits) for one in own if one.waits and not one.waits.instance]
     waiting.sort(
         key=lambda pair: (
+            pair[1].reason is not Prevented.DRAIN_STUCK,
             pair[0].stage is Stage.PENDING,
             pair[1].reason in _ORDINARY,
             pair[0].stage is Stage.MARKED,

@@ -155,3 +155,28 @@ def test_bake_time_hides_no_stuck_drain() -> None:
     web.edit(NEW)
     web.until(lambda: web.sent("drain"))
     assert _stalls(web, 30) == [None, "DrainStuck"]
+
+
+@pytest.mark.parametrize("late", [0, 1])
+def test_other_drain_hides_no_stuck_one(late: int) -> None:
+    """A paused rollback is stalled when one of two drains is overdue, whichever has begun later."""
+    update = quick(maxSurge=2, progressDeadlineMinutes=60)
+    update["steps"] = [{"members": 2, "bakeMinutes": 120}]
+    drain = WAITING_DRAIN | {"timeoutMinutes": 30}
+    web = Web({"leave": HookResult.DONE}, replicas=6, update=update, drain=drain)
+    web.missing = 2
+    web.edit(NEW)
+    web.until(lambda: len(web.sent("delete")) == 2)
+    web.run(3)
+    web.forget()
+    web.hooks.scripts["leave"] = HookResult.PENDING
+    web.command("undo")
+    web.until(lambda: len(web.sent("create")) == 2)
+    successor = web.names("create")[late]
+    set_health(web, successor, Health.UNKNOWN)
+    web.until(lambda: web.sent("drain"))
+    web.run(20)
+    set_health(web, successor, Health.HEALTHY)
+    web.until(lambda: len(set(web.names("drain"))) == 2)
+    web.command("pause")
+    assert _stalls(web, 15) == [None, "RolledBack"]
