@@ -54,6 +54,9 @@ def needed_approval(context: PlanningContext) -> Approval | None:
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     outside = 0 if fleet.absent or fleet.suspended else len(context.by_phase.outside)
+    if not (by_edit or outside or fleet.absent or adoption.surplus(context)):
+        # If unused successors are the whole surplus, only they go. Beside an edit, their VMs might go instead.
+        removed = 0
     must_wait = large_removal.must_wait(
         fleet, context.observed, by_edit, used, now, evicted=evicted
     )

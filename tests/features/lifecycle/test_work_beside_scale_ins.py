@@ -191,6 +191,37 @@ def test_repeated_replacement_needs_no_approval() -> None:
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
 
+@pytest.mark.parametrize("is_rollout", [False, True])
+def test_unused_successors_need_no_approval(*, is_rollout: bool) -> None:
+    """If a large replacement is cancelled or a rollout undone, the successors go without an approval, and their VMs stay."""
+    web = _with_large_surge()
+    if is_rollout:
+        web.edit(NEW)
+    else:
+        web.ask(*web.vms)
+    web.until(lambda: len(web.vms) > 20)
+    originals = {name for name in web.vms if name <= vm(12)}
+    if is_rollout:
+        web.command("undo")
+    else:
+        web.withdraw(*originals)
+    web.run(60)
+    assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
+    assert originals <= web.vms.keys()
+
+
+def test_edit_beside_unused_successors_waits() -> None:
+    """With a lower count, the scale-in is free to take the VMs instead of their unused successors, so all of it is judged."""
+    web = _with_large_surge()
+    names = list(web.vms)
+    web.ask(*names)
+    web.until(lambda: web.sent("install"))
+    web.withdraw(*names)
+    web.edit(replicas=11)
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
 @pytest.mark.parametrize(("by_edit", "with_new"), [(True, False), (False, False), (True, True)])
 def test_restart_in_rollout_needs_no_approval(*, by_edit: bool, with_new: bool) -> None:
     """If a person restarts the old VMs of a rollout, or all, while their successors start, nothing waits for an approval."""
