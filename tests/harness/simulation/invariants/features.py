@@ -40,7 +40,7 @@ from tests.harness.simulation.moments import (
 from tests.harness.simulation.old_set import old_ref
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Sequence
 
     from controller.spec.values import Fleet, Identity, Pool
     from providers.base import ScaleSetRef
@@ -347,7 +347,7 @@ def large_edits_are_approved(
     reasons = change.intent.reasons if change.intent and change.deletes else {}
     is_old_vm = isinstance(change.request, OldVmChange) and change.request.action in _TAKING
     is_removal = is_old_vm or "ScaleIn" in reasons.values()
-    is_removal |= any(_leaves_for_good(name, fleet, moments) for name in reasons)
+    is_removal |= any(_leaves_for_good(name, reasons, fleet, moments) for name in reasons)
     if not is_removal or fleet.absent or world.approved(fleet) or _is_unedited(truth, fleet):
         return
     if not is_old_vm and all(_is_unused_successor(truth, one, moments) for one in change.names):
@@ -427,20 +427,22 @@ def _left_by_edit(pool: Pool) -> int:
     return rules.max_replicas if rules.metrics else rules.min_replicas
 
 
-def _leaves_for_good(name: str, fleet: Fleet, moments: Sequence[Moment]) -> bool:
+def _leaves_for_good(
+    name: str, victims: Collection[str], fleet: Fleet, moments: Sequence[Moment]
+) -> bool:
     """Whether a VM is healthy, none serves in its place, and the spec would create none after its deletion."""
     if not all(name in moment.proven and name not in moment.roles for moment in moments):
         return False
-    is_replaced = any(
-        moment.vms[other].tags.get(tags.REPLACES) == name
-        for moment in moments
-        for other in moment.serving
-    )
+    replaced = {
+        moment.vms[other].tags.get(tags.REPLACES) for moment in moments for other in moment.serving
+    }
     members = moments[-1].members
     pool = pool_of(fleet, members[name])
-    if pool is None or is_replaced:
+    if pool is None or name in replaced:
         return False
-    place = slot_number(members[name]) or sum(pool_of(fleet, vm) is pool for vm in members.values())
+    # A VM that goes in the same request for its successor leaves one place to that successor.
+    staying = (vm for vm in members.values() if vm.name not in replaced.intersection(victims))
+    place = slot_number(members[name]) or sum(pool_of(fleet, vm) is pool for vm in staying)
     # While an edit of autoscale waits for its approval, the earlier count stays in force. A cost limit makes no VM surplus.
     unlimited = replace(fleet, limits=replace(fleet.limits, max_hourly_cost=None))
     in_force = with_fewest_vms(unlimited, moments).pools[fleet.pools.index(pool)].replicas
