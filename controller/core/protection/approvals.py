@@ -29,6 +29,7 @@ from controller.core.protection.limits import (
 )
 from controller.core.protection.requested_removal import (
     evicted_of_emptied_pools,
+    judged_removal,
     requested_removal,
     size_before,
     unused_successors,
@@ -48,15 +49,12 @@ if TYPE_CHECKING:
 @once_per_context
 def needed_approval(context: PlanningContext) -> Approval | None:
     """Return the approval that the VMs which the spec removes need, given or not; None if they need none."""
-    removed, members = requested_removal(context), size_before(context)
+    removed, members = judged_removal(context), size_before(context)
     fleet, now, used = context.fleet, context.now, read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0
     evicted = len(evicted_of_emptied_pools(context)) if by_edit and not fleet.absent else 0
     outside = 0 if fleet.absent or fleet.suspended else len(context.by_phase.outside)
-    if not (by_edit or outside or fleet.absent or adoption.surplus(context)):
-        # If unused successors are the whole surplus, only they go. Beside an edit, their VMs might go instead.
-        removed = 0
     must_wait = large_removal.must_wait(
         fleet, context.observed, by_edit, used, now, evicted=evicted
     )

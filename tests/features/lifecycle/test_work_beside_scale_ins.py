@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from controller.core.model.hooks import HookResult
@@ -210,16 +212,46 @@ def test_unused_successors_need_no_approval(*, is_rollout: bool) -> None:
     assert originals <= web.vms.keys()
 
 
-def test_edit_beside_unused_successors_waits() -> None:
-    """With a lower count, the scale-in is free to take the VMs instead of their unused successors, so all of it is judged."""
+def _with_unused_successors() -> RunningFleet:
+    """Twelve VMs whose replacement is cancelled while their successors start."""
     web = _with_large_surge()
     names = list(web.vms)
     web.ask(*names)
     web.until(lambda: web.sent("install"))
     web.withdraw(*names)
-    web.edit(replicas=11)
+    return web
+
+
+@pytest.mark.parametrize(
+    "edit", [{"replicas": 11}, {"scaleIn": {"remove": [vm(serial) for serial in range(1, 13)]}}]
+)
+def test_edit_beside_unused_successors_waits(edit: dict[str, Any]) -> None:
+    """If a scale-in is free to take the VMs instead of their unused successors, all of it is judged."""
+    web = _with_unused_successors()
+    web.edit(**edit)
     web.run(30)
     assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
+def test_tags_of_kept_successors_hide_no_edit() -> None:
+    """Successors that a higher count has kept for days need an approval, although no pass has removed their tags."""
+    web = _with_unused_successors()
+    web.edit(replicas=24)
+    web.one_pass()
+    web.skip(3 * 24 * 60)
+    web.new_process()
+    web.edit(replicas=12)
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
+def test_deleted_successors_are_no_recent_scale_in() -> None:
+    """A small edit needs no approval just after twelve unused successors have gone."""
+    web = _with_unused_successors()
+    web.run(10)
+    web.edit(replicas=11)
+    web.run(5)
+    assert len(web.vms) == 11
 
 
 @pytest.mark.parametrize(("by_edit", "with_new"), [(True, False), (False, False), (True, True)])
