@@ -583,7 +583,7 @@ def _awaited(
         if context.health[member.name] is Answer.YES
         if context.health[successor.name] is not Answer.YES
     ]
-    return Awaited(_promises(context), counts, origins, vacant, unproven)
+    return Awaited(_promises(context), counts, origins, vacant, unproven, untagged)
 
 
 def _open_vacancies(context: PlanningContext) -> Counts:

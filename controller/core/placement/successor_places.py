@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from controller.core.gate.promises import moved
@@ -28,6 +28,7 @@ class Awaited:
 
     ``origins`` counts the VMs that they replace, which are among the ``counts`` of the fleet. Of these, the ``vacant`` ones were
     deleted before this plan. ``unproven`` has the pool, origin and target of each earlier successor that may still fail.
+    The ``untagged`` ones of the ``counts`` have lost their tags, and may never be members again.
     """
 
     promises: Promises
@@ -35,13 +36,17 @@ class Awaited:
     origins: Counts
     vacant: Counts
     unproven: Sequence[tuple[str, str, str]] = ()
+    untagged: Counts = field(default_factory=Counter)
 
     def broken_by_move(self, pool: str, origin: str, target: str) -> str | None:
-        """Name the promise that a successor weakens, also if the unproven ones fail and their VMs stay; None if there is none."""
+        """Name the promise that a successor weakens, also if the unproven ones fail, or without the untagged VMs; None if there is none."""
         withdrawn = self.counts
         for name, home, away in self.unproven:
             withdrawn = moved(withdrawn, name, away, home)
-        outcomes = (self.counts, withdrawn) if self.unproven else (self.counts,)
+        outcomes = [self.counts, withdrawn] if self.unproven else [self.counts]
+        if self.untagged:
+            # Once the successor exists, it is judged without them.
+            outcomes += [counts - self.untagged for counts in outcomes]
         broken = (self.promises.broken_by_move(counts, pool, origin, target) for counts in outcomes)
         return next(filter(None, broken), None)
 

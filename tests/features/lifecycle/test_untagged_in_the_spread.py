@@ -63,3 +63,15 @@ def test_new_slot_gets_the_empty_zone() -> None:
     web.edit(replicas=3)
     web.until(lambda: web.sent("create"))
     assert web.zones == {"1": 1, "2": 1, "3": 1}
+
+
+def test_successor_goes_where_it_may_stay() -> None:
+    """A successor does not leave its zone to an untagged VM of another pool: it would then be found to weaken ``maxSkew``."""
+    web = Web(update=quick(), **pools(a=2, b=2))
+    zone = web.vms[vm(4)].zone
+    assert web.vms[vm(2)].zone == zone
+    _remove_tags(web, vm(2))
+    web.missing = 1
+    web.ask(vm(4))
+    web.run(20)
+    assert (web.names("delete"), web.vms[vm(5)].zone) == ([vm(4)], zone)
