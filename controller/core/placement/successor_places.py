@@ -44,8 +44,8 @@ class Awaited:
         for name, home, away in self.unproven:
             withdrawn = moved(withdrawn, name, away, home)
         outcomes = [self.counts, withdrawn] if self.unproven else [self.counts]
-        if self.untagged:
-            # Once the successor exists, it is judged without them.
+        if self.untagged and self.origins[pool, origin] > self.vacant[pool, origin]:
+            # Once the successor exists, it is judged without them, unless its VM is gone.
             outcomes += [counts - self.untagged for counts in outcomes]
         broken = (self.promises.broken_by_move(counts, pool, origin, target) for counts in outcomes)
         return next(filter(None, broken), None)

@@ -75,3 +75,16 @@ def test_successor_goes_where_it_may_stay() -> None:
     web.ask(vm(4))
     web.run(20)
     assert (web.names("delete"), web.vms[vm(5)].zone) == ([vm(4)], zone)
+
+
+def test_untagged_vm_lets_a_vacancy_move() -> None:
+    """The place of a VM that went first is filled in another zone, if its own is full and an untagged VM is left there."""
+    web = Web(update=quick(0, maxSurge=0, maxUnavailable=1), **pools(a=2, b=2))
+    zone = web.vms[vm(4)].zone
+    web.missing = 2
+    web.ask(vm(4))
+    web.until(lambda: web.sent("delete"))
+    _remove_tags(web, vm(2))
+    web.fill(zone)
+    web.run(60)
+    assert (len(web.serving), web.zones[zone]) == (4, 1)
