@@ -6,7 +6,6 @@ Locks, holds, jobs, drains and lost tags only delay the removal. If they made it
 from __future__ import annotations
 
 from collections import Counter
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.autoscale.counts import only_for_overrides
@@ -24,9 +23,6 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.disruption.disruption_records import DisruptionRecord
     from controller.core.model.observed import Member
-
-_TRUSTED_AGE = timedelta(hours=24)
-"""An older successor may have had a place of its own meanwhile: a lock keeps its tag from being removed."""
 
 
 @once_per_context
@@ -51,33 +47,14 @@ def size_before(context: PlanningContext) -> int:
     return existing + awaited(context).total() - added_by_overrides(context)
 
 
-def judged_removal(context: PlanningContext) -> int:
-    """Return ``requested_removal``, or 0 if new, unused successors are the whole surplus.
-
-    Beside an edit, or with a name in ``scaleIn.remove``, other VMs might go instead of the successors.
-    """
-    removed, fleet = requested_removal(context), context.fleet
-    if not removed or fleet.absent or adoption.surplus(context) or context.by_phase.outside:
-        return removed
-    if any(fleet.scale_in.names(vm.name) for vm in context.by_phase.active):
-        return removed
-    return removed if removed > unused_successors(context, only_new=True) else 0
-
-
-def unused_successors(context: PlanningContext, *, only_new: bool = False) -> int:
+def unused_successors(context: PlanningContext) -> int:
     """Count the surplus VMs that were created for others which are no longer marked. No edit has made them surplus."""
     surplus = context.surplus()
     active = context.by_phase.active if surplus else ()
-    successors = (vm for vm in active if not only_new or _is_new(context, vm))
-    replaced = {vm.instance.tags.get(REPLACES) for vm in successors}
+    replaced = {vm.instance.tags.get(REPLACES) for vm in active}
     replaced -= _needing_another(context) | context.marked_for_scale_in
     kept = Counter(context.pools[vm.name].name for vm in active if vm.name in replaced)
     return (kept & surplus & (_existing(context) - _left(context))).total()
-
-
-def _is_new(context: PlanningContext, member: Member) -> bool:
-    created = member.instance.created_at
-    return created is not None and context.now - created <= _TRUSTED_AGE
 
 
 @once_per_context
@@ -166,11 +143,28 @@ def _needing_another(context: PlanningContext) -> set[str]:
     passing = {name for name, record in records.items() if _is_passing(record)}
     staying = (vm for vm in context.by_phase.active if vm.name in passing or vm.name not in records)
     interrupted = passing & {vm.instance.tags.get(REPLACES, "") for vm in staying}
-    return interrupted | {
+    marked = {
         name
         for name, record in records.items()
         if record.reason in (REPLACEMENTS if record.action is Action.REPLACE else PLANNED_RESTARTS)
     }
+    return marked | interrupted | _outdated_like_their_helpers(context)
+
+
+def _outdated_like_their_helpers(context: PlanningContext) -> set[str]:
+    """Return the VMs whose additional VM a rollout has marked first. They are made alike, so their own turn follows."""
+    records, active = context.disruption_records, context.by_phase.active
+
+    def version(vm: Member) -> tuple[object, ...]:
+        pool = context.pools[vm.name].name
+        return pool, vm.fingerprint, vm.instance.size, vm.instance.image_version
+
+    helpers = {
+        (vm.instance.tags.get(REPLACES), version(vm))
+        for vm in active
+        if vm.name in records and records[vm.name].reason is Reason.DRIFTED
+    }
+    return {vm.name for vm in active if (vm.name, version(vm)) in helpers} if helpers else set()
 
 
 def _is_passing(record: DisruptionRecord) -> bool:
