@@ -32,7 +32,7 @@ from controller.core.placement import spread
 from controller.core.placement.spread import Layout
 from controller.core.protection import approvals, creation_stop, large_removal
 from controller.core.protection.approval_tokens import approved_tag
-from controller.core.protection.requested_removal import requested_removal
+from controller.core.protection.requested_removal import judged_removal
 from controller.core.requeue.next_observation import seconds_to_next_observation
 from controller.core.rollout import advance, failures, outage, rollout_notes, steps
 from controller.core.status import notes
@@ -196,7 +196,7 @@ def _with_scale_set_tags(plan: Plan, context: PlanningContext, draft: PlanDraft)
             context.observed,
             approval,
             context.now,
-            deleted=requested_removal(context) if follows_edit else 0,
+            deleted=judged_removal(context) if follows_edit else 0,
         ),
         rollout=None if is_passive else advance.new_tag_value(context),
         leaving=draft.disruption_tag,

@@ -29,6 +29,7 @@ from controller.core.protection.limits import (
 )
 from controller.core.protection.requested_removal import (
     evicted_of_emptied_pools,
+    judged_removal,
     requested_removal,
     size_before,
     unused_successors,
@@ -48,7 +49,7 @@ if TYPE_CHECKING:
 @once_per_context
 def needed_approval(context: PlanningContext) -> Approval | None:
     """Return the approval that the VMs which the spec removes need, given or not; None if they need none."""
-    removed, members = requested_removal(context), size_before(context)
+    removed, members = judged_removal(context), size_before(context)
     fleet, now, used = context.fleet, context.now, read_used(context)
     # Only what an edit removes is a part of the deletions in other fleets.
     by_edit = max(0, removed - unused_successors(context)) if removed else 0

@@ -17,6 +17,7 @@ from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Reason
 from controller.core.model.tags import REPLACES
 from controller.core.protection.large_removal import with_substitute
 from controller.core.protection.limits import is_observe_only
+from controller.core.scaling import substitutes
 from controller.spec.values import Action
 
 if TYPE_CHECKING:
@@ -45,6 +46,29 @@ def size_before(context: PlanningContext) -> int:
     existing = context.size + len(evicted_of_emptied_pools(context)) + old_vms(context)
     existing -= len(_doubled(context))
     return existing + awaited(context).total() - added_by_overrides(context)
+
+
+def judged_removal(context: PlanningContext) -> int:
+    """Return ``requested_removal``, or 0 if it consists of unused successors and no other VM can go in their place."""
+    removed = requested_removal(context)
+    if not removed or context.fleet.absent or adoption.surplus(context) or context.by_phase.outside:
+        return removed
+    by_pool = _existing(context) + awaited(context) - _left(context)
+    is_spare = removed == by_pool.total() and by_pool <= _certain_victims(context)
+    return 0 if is_spare else removed
+
+
+def _certain_victims(context: PlanningContext) -> Counter[str]:
+    """Count the unused successors of the pools in which a scale-in keeps all other VMs, unless one is old enough to have had a place."""
+    active, since = context.by_phase.active, context.now - substitutes.TEMPORARY_FOR
+    kept = {name for guard in substitutes.guards(context, active) for name in guard.kept}
+    doubles, found = substitutes.find_doubles(context, active), Counter[str]()
+    for pool in context.fleet.pools:
+        free = [vm for vm in context.members_of(pool, active) if vm.name not in kept]
+        if all(vm.name in doubles and (vm.instance.created_at or since) > since for vm in free):
+            found[pool.name] = len(free)
+    # Successors that are still needed count once with their VMs already.
+    return found - Counter(context.pools[name].name for name in _doubled(context))
 
 
 def unused_successors(context: PlanningContext) -> int:
@@ -143,28 +167,11 @@ def _needing_another(context: PlanningContext) -> set[str]:
     passing = {name for name, record in records.items() if _is_passing(record)}
     staying = (vm for vm in context.by_phase.active if vm.name in passing or vm.name not in records)
     interrupted = passing & {vm.instance.tags.get(REPLACES, "") for vm in staying}
-    marked = {
+    return interrupted | {
         name
         for name, record in records.items()
         if record.reason in (REPLACEMENTS if record.action is Action.REPLACE else PLANNED_RESTARTS)
     }
-    return marked | interrupted | _outdated_like_their_helpers(context)
-
-
-def _outdated_like_their_helpers(context: PlanningContext) -> set[str]:
-    """Return the VMs whose additional VM a rollout has marked first. They are made alike, so their own turn follows."""
-    records, active = context.disruption_records, context.by_phase.active
-
-    def version(vm: Member) -> tuple[object, ...]:
-        pool = context.pools[vm.name].name
-        return pool, vm.fingerprint, vm.instance.size, vm.instance.image_version
-
-    helpers = {
-        (vm.instance.tags.get(REPLACES), version(vm))
-        for vm in active
-        if vm.name in records and records[vm.name].reason is Reason.DRIFTED
-    }
-    return {vm.name for vm in active if (vm.name, version(vm)) in helpers} if helpers else set()
 
 
 def _is_passing(record: DisruptionRecord) -> bool:

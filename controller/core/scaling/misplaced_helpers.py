@@ -6,7 +6,6 @@ It serves on without counting, so the place gets a VM of its own. Then it is sur
 from __future__ import annotations
 
 from collections import Counter
-from datetime import timedelta
 from functools import cache
 from typing import TYPE_CHECKING
 
@@ -14,16 +13,13 @@ from controller.core.disruption.budget import budget_of
 from controller.core.gate.promises import Promises, moved
 from controller.core.model.tags import REPLACES
 from controller.core.scaling import scaling
-from controller.core.scaling.substitutes import find_doubles
+from controller.core.scaling.substitutes import TEMPORARY_FOR, find_doubles
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
-
-_TEMPORARY_FOR = timedelta(days=1)
-"""An older VM may have had a place for long, and only kept its tag."""
 
 
 def standing_in(context: PlanningContext, counted: Sequence[Member]) -> tuple[str, ...]:
@@ -70,7 +66,7 @@ def find_misplaced(context: PlanningContext, gone: Collection[str] = ()) -> list
         vm
         for vm in (context.by_phase.active if doubles else ())
         if vm.name in doubles and doubles[vm.name] == vm.instance.tags.get(REPLACES)
-        if vm.instance.created_at and context.now < vm.instance.created_at + _TEMPORARY_FOR
+        if vm.instance.created_at and context.now < vm.instance.created_at + TEMPORARY_FOR
         if has_better(context.pools[vm.name].name, context.topology.domain_of(vm))
     ]
 

@@ -7,6 +7,7 @@ others may have data, also those that are stopped or unhealthy.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from controller.core.model.availability import Answer
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
     from controller.core.context.planning_context import PlanningContext
     from controller.core.model.observed import Member
     from controller.spec.values import Pool
+
+TEMPORARY_FOR = timedelta(days=1)
+"""An older VM may have had a place for long, and only kept its tag."""
 
 
 @dataclass(frozen=True, slots=True)

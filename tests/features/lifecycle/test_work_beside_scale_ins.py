@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from controller.core.model.hooks import HookResult
@@ -10,7 +12,7 @@ from providers.base import Health, PowerOperation
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
-from tests.harness.running_fleet import NEW, RunningFleet, pools, quick, vm
+from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
 
@@ -191,6 +193,71 @@ def test_repeated_replacement_needs_no_approval() -> None:
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
 
+@pytest.mark.parametrize("is_rollout", [False, True])
+def test_unused_successors_need_no_approval(*, is_rollout: bool) -> None:
+    """If a large replacement is cancelled or a rollout undone, the successors go without an approval, and their VMs stay."""
+    web = _with_large_surge()
+    if is_rollout:
+        web.edit(NEW)
+    else:
+        web.ask(*web.vms)
+    web.until(lambda: len(web.vms) > 20)
+    originals = {name for name in web.vms if name <= vm(12)}
+    if is_rollout:
+        web.command("undo")
+    else:
+        web.withdraw(*originals)
+    web.run(60)
+    assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
+    assert originals <= web.vms.keys()
+
+
+def _with_unused_successors() -> RunningFleet:
+    """Twelve VMs whose replacement is cancelled while their successors start."""
+    web = _with_large_surge()
+    names = list(web.vms)
+    web.ask(*names)
+    web.until(lambda: web.sent("install"))
+    web.withdraw(*names)
+    return web
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        {"replicas": 11},
+        {"scaleIn": {"remove": [vm(serial) for serial in range(1, 13)]}},
+    ],
+)
+def test_edit_beside_unused_successors_waits(edit: dict[str, Any]) -> None:
+    """If a scale-in is free to take the VMs instead of their unused successors, all of it is judged."""
+    web = _with_unused_successors()
+    web.edit(**edit)
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
+def test_tags_of_kept_successors_hide_no_edit() -> None:
+    """Successors that a higher count has kept for days need an approval, although no pass has removed their tags."""
+    web = _with_unused_successors()
+    web.edit(replicas=24)
+    web.one_pass()
+    web.skip(3 * 24 * 60)
+    web.new_process()
+    web.edit(replicas=12)
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
+def test_deleted_successors_are_no_recent_scale_in() -> None:
+    """A small edit needs no approval just after twelve unused successors have gone."""
+    web = _with_unused_successors()
+    web.run(10)
+    web.edit(replicas=11)
+    web.run(5)
+    assert len(web.vms) == 11
+
+
 @pytest.mark.parametrize(("by_edit", "with_new"), [(True, False), (False, False), (True, True)])
 def test_restart_in_rollout_needs_no_approval(*, by_edit: bool, with_new: bool) -> None:
     """If a person restarts the old VMs of a rollout, or all, while their successors start, nothing waits for an approval."""
@@ -207,15 +274,17 @@ def test_restart_in_rollout_needs_no_approval(*, by_edit: bool, with_new: bool) 
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
 
-def test_rollout_during_restart_needs_no_approval() -> None:
-    """A rollout that finds fourteen outdated VMs and as many additional ones of their restart ends without an approval."""
-    update = quick(10, maxSurge=14, progressDeadlineMinutes=15)
-    web = RunningFleet(replicas=14, placement={"zones": ["1"]}, update=update)
+@pytest.mark.parametrize("image", [OLD, NEW])
+def test_large_restart_needs_no_approval(image: str) -> None:
+    """The fourteen additional VMs of a restart with drains go without an approval, also if a rollout begins meanwhile."""
+    update, drain = quick(10, maxSurge=14, progressDeadlineMinutes=15), {"timeoutMinutes": 3}
+    web = RunningFleet(replicas=14, placement={"zones": ["1"]}, update=update, drain=drain)
     web.edit(operations=[{"id": "restart-1", "do": "Restart", "members": "all"}])
     web.until(lambda: web.sent("restart"))
-    web.edit(NEW)
-    web.run(90)
-    assert (web.images, any(one.report.plan.approval for one in web.passes)) == ({NEW: 14}, False)
+    web.edit(image)
+    web.converge(240)
+    assert web.images == {image: 14}
+    assert not any(one.report.plan.approval for one in web.passes)
 
 
 def test_deallocated_substitute_goes_in_scale_in() -> None:
