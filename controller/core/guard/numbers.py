@@ -92,10 +92,12 @@ def _removed_by_edit(fleet: Fleet, observed: Observed, deleted: int, now: dateti
     """Count the VMs that an edit removes in the end, if a plan deletes that many now."""
     pools = {pool.name for pool in fleet.pools}
     existing = sum((vm.pool or "") in pools and _counts(vm.instance, now) for vm in observed.owned)
-    replaced = {vm.instance.tags.get("evenkeel-replaces") for vm in observed.owned}
+    successors = Counter(vm.instance.tags.get("evenkeel-replaces") for vm in observed.owned)
     substituted = {vm.instance.tags.get("evenkeel-substitute-for") for vm in observed.owned}
     given_up = {vm.name for vm in observed.owned if vm.instance.zone in fleet.placement.excluded}
-    doubled = len({vm.name for vm in observed.owned} & (replaced | (substituted - given_up)))
+    # A VM whose successor was replaced in turn has several.
+    substituted -= given_up
+    doubled = sum(successors[vm.name] or vm.name in substituted for vm in observed.owned)
     return max(deleted, existing - fleet.count) - doubled - autoscale.without_approval(fleet)
 
 

@@ -14,7 +14,7 @@ from controller.core.lifecycle import adoption
 from controller.core.migration import share
 from controller.core.model.availability import Phase, classify
 from controller.core.model.reasons import PLANNED_RESTARTS, REPLACEMENTS, Reason
-from controller.core.model.tags import REPLACES
+from controller.core.model.tags import REPLACES, SUBSTITUTE_FOR
 from controller.core.protection.large_removal import with_substitute
 from controller.core.protection.limits import is_observe_only
 from controller.core.scaling import substitutes
@@ -53,6 +53,9 @@ def judged_removal(context: PlanningContext) -> int:
     removed = requested_removal(context)
     if not removed or context.fleet.absent or adoption.surplus(context) or context.by_phase.outside:
         return removed
+    # Until a count has fallen, successors can get places and lose their tags. Then any VM may go.
+    if any(pool.count > pool.wanted.left for pool in context.fleet.pools):
+        return removed
     by_pool = _existing(context) + awaited(context) - _left(context)
     is_spare = removed == by_pool.total() and by_pool <= _certain_victims(context)
     return 0 if is_spare else removed
@@ -63,9 +66,17 @@ def _certain_victims(context: PlanningContext) -> Counter[str]:
     active, since = context.by_phase.active, context.now - substitutes.TEMPORARY_FOR
     kept = {name for guard in substitutes.guards(context, active) for name in guard.kept}
     doubles, found = substitutes.find_doubles(context, active), Counter[str]()
+    # In an excluded zone the original VM is the double.
+    additional = {
+        vm.name
+        for vm in active
+        if vm.name in doubles
+        if doubles[vm.name] in map(vm.instance.tags.get, (REPLACES, SUBSTITUTE_FOR))
+        if (vm.instance.created_at or since) > since
+    }
     for pool in context.fleet.pools:
         free = [vm for vm in context.members_of(pool, active) if vm.name not in kept]
-        if all(vm.name in doubles and (vm.instance.created_at or since) > since for vm in free):
+        if all(vm.name in additional for vm in free):
             found[pool.name] = len(free)
     # Successors that are still needed count once with their VMs already.
     return found - Counter(context.pools[name].name for name in _doubled(context))

@@ -12,7 +12,10 @@ from providers.base import Health, PowerOperation
 from providers.simulated.world.scenario import CapacityLimit, CreationFault, CreationOutcome
 from tests.features.lifecycle.test_adopted_vms import create_by_hand
 from tests.features.lifecycle.test_lifecycle_cases_drains import HOOK, fails_the_probe
+from tests.features.lifecycle.test_promises import Web
+from tests.features.lifecycle.test_zone_loss import Web as ZoneLossWeb
 from tests.harness.running_fleet import NEW, OLD, RunningFleet, pools, quick, vm
+from tests.harness.scaling_fleet import ScalingFleet, autoscale
 from tests.harness.slot_fleet import SlotFleet, with_disks
 from tests.harness.tangled_fleet import set_health
 
@@ -247,6 +250,53 @@ def test_tags_of_kept_successors_hide_no_edit() -> None:
     web.edit(replicas=12)
     web.run(30)
     assert (len(web.vms), web.stalled) == (24, "ApprovalNeeded")
+
+
+def test_successors_of_successors_go_too() -> None:
+    """If starting successors are replaced in turn and everything is cancelled, only the first twelve VMs are left."""
+    web = Web(replicas=12, update=quick(0, maxSurge=24, progressDeadlineMinutes=15))
+    web.scenario(startup=300)
+    originals = set(web.vms)
+    web.ask(*originals)
+    web.until(lambda: web.sent("install"))
+    successors = web.vms.keys() - originals
+    web.ask(*successors)
+    web.until(lambda: len(web.vms) == 36)
+    web.withdraw(*originals, *successors)
+    web.run(30)
+    assert web.vms.keys() == originals
+
+
+def test_new_vms_of_excluded_zone_wait() -> None:
+    """The VMs of an excluded zone are no unused successors, although they are new and their substitutes stay."""
+    web = ZoneLossWeb(replicas=24, placement={"zones": ["1", "2"]})
+    web.lose_zone(600, "unhealthy")
+    web.grow()
+    web.run(3)
+    web.edit(placement={"zones": ["1", "2"], "exclude": ["2"]})
+    web.run(30)
+    assert (len(web.vms), web.stalled) == (36, "ApprovalNeeded")
+
+
+def test_delayed_edit_beside_successors_waits() -> None:
+    """An edit whose count falls only after an override needs its approval: by then the successors have places of their own."""
+    update = quick(0, maxSurge=12, progressDeadlineMinutes=15)
+    web = ScalingFleet(2, autoscale=autoscale(least=12), update=update)
+    web.scenario(startup=300)
+    originals = set(web.vms)
+    web.ask(*originals)
+    web.until(lambda: web.sent("install"))
+    successors = sorted(web.vms.keys() - originals)
+    web.withdraw(*originals)
+    web.hold(*successors)
+    web.edit(autoscale=autoscale(least=23))
+    web.run(8)
+    web.scale(23, 20, is_minimum=True)
+    web.edit(autoscale=autoscale(least=12))
+    web.run(3)
+    web.hold(successors[0], value=None)
+    web.run(40)
+    assert (originals <= web.vms.keys(), web.stalled) == (True, "ApprovalNeeded")
 
 
 def test_deleted_successors_are_no_recent_scale_in() -> None:
