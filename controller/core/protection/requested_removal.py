@@ -75,8 +75,10 @@ def _certain_victims(context: PlanningContext) -> Counter[str]:
         if (vm.instance.created_at or since) > since
     }
     for pool in context.fleet.pools:
-        free = [vm for vm in context.members_of(pool, active) if vm.name not in kept]
-        if all(vm.name in additional for vm in free):
+        members = context.members_of(pool, active)
+        free = {vm.name for vm in members} - kept
+        # If some of them are to stay, a higher count may have given all of them places.
+        if free <= additional and len(members) - len(free) == pool.count:
             found[pool.name] = len(free)
     # Successors that are still needed count once with their VMs already.
     return found - Counter(context.pools[name].name for name in _doubled(context))

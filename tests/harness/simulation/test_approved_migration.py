@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 _TRAITS = Traits(health=True, migration=True, update={"maxSurge": "100%", "perHour": 1})
 _OPTIONS = quiet_options(800.0, replicas=16, traits=_TRAITS)
-_NO_APPROVAL = Bug("no edit is large", ((approvals, "requested_removal", lambda _: 0), NO_GUARD))
+_NO_APPROVAL = Bug("no edit is large", ((approvals, "judged_removal", lambda _: 0), NO_GUARD))
 
 
 async def _edits(world: World, between: int, *, is_broken: bool = False) -> None:

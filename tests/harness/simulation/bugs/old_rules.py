@@ -58,7 +58,7 @@ BUGS: Mapping[str, Bug] = {
     ),
     "approval-for-idle-workers-only": Bug(
         "a typing error removes nearly all workers without an approval, as their jobs end",
-        ((approvals, "requested_removal", _removal_of_one_pass), NO_GUARD),
+        ((approvals, "judged_removal", _removal_of_one_pass), NO_GUARD),
         EVERY_RUN,
         breaks=("I9",),
     ),
