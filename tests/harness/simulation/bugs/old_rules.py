@@ -18,13 +18,13 @@ from tests.harness.simulation.bugs.planning import NO_GUARD
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_requested_removal, _judge = approvals.requested_removal, edits.judge
+_judged_removal, _judge = approvals.judged_removal, edits.judge
 _IDLE_IN_A_PASS = 4
 
 
 def _removal_of_one_pass(context: Any) -> int:
     """Count only the workers that become idle at the same time."""
-    removal = _requested_removal(context)
+    removal = _judged_removal(context)
     return min(removal, _IDLE_IN_A_PASS) if context.fleet.scale_in.idle_metric else removal
 
 
