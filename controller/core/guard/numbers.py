@@ -95,8 +95,8 @@ def _removed_by_edit(fleet: Fleet, observed: Observed, deleted: int, now: dateti
     successors = Counter(vm.instance.tags.get("evenkeel-replaces") for vm in observed.owned)
     substituted = {vm.instance.tags.get("evenkeel-substitute-for") for vm in observed.owned}
     given_up = {vm.name for vm in observed.owned if vm.instance.zone in fleet.placement.excluded}
-    # A VM whose successor was replaced in turn has several.
     substituted -= given_up
+    # A VM whose successor was replaced in turn has several.
     doubled = sum(successors[vm.name] or vm.name in substituted for vm in observed.owned)
     return max(deleted, existing - fleet.count) - doubled - autoscale.without_approval(fleet)
 

@@ -66,7 +66,7 @@ def _certain_victims(context: PlanningContext) -> Counter[str]:
     active, since = context.by_phase.active, context.now - substitutes.TEMPORARY_FOR
     kept = {name for guard in substitutes.guards(context, active) for name in guard.kept}
     doubles, found = substitutes.find_doubles(context, active), Counter[str]()
-    # In an excluded zone the original VM is the double.
+    # Of two VMs with one place, the double is the one that goes. In an excluded zone that is the original, which has no such tag.
     additional = {
         vm.name
         for vm in active
@@ -76,10 +76,11 @@ def _certain_victims(context: PlanningContext) -> Counter[str]:
     }
     for pool in context.fleet.pools:
         members = context.members_of(pool, active)
-        free = {vm.name for vm in members} - kept
+        deletable = {vm.name for vm in members} - kept
         # If some of them are to stay, a higher count may have given all of them places.
-        if free <= additional and len(members) - len(free) == pool.count:
-            found[pool.name] = len(free)
+        are_all_surplus = len(members) - len(deletable) == pool.count
+        if deletable <= additional and are_all_surplus:
+            found[pool.name] = len(deletable)
     # Successors that are still needed count once with their VMs already.
     return found - Counter(context.pools[name].name for name in _doubled(context))
 

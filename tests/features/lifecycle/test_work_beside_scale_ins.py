@@ -184,14 +184,20 @@ def _with_large_surge() -> RunningFleet:
     return web
 
 
-def test_repeated_replacement_needs_no_approval() -> None:
-    """If twelve replacements are cancelled and requested again while the successors start, nothing waits for an approval."""
+def _with_unused_successors() -> RunningFleet:
+    """Twelve VMs whose replacement is cancelled while their successors start."""
     web = _with_large_surge()
     names = list(web.vms)
     web.ask(*names)
     web.until(lambda: web.sent("install"))
     web.withdraw(*names)
-    web.ask(*names)
+    return web
+
+
+def test_repeated_replacement_needs_no_approval() -> None:
+    """If twelve replacements are cancelled and requested again while the successors start, nothing waits for an approval."""
+    web = _with_unused_successors()
+    web.ask(*map(vm, range(1, 13)))
     web.run(40)
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
 
@@ -213,16 +219,6 @@ def test_unused_successors_need_no_approval(*, is_rollout: bool) -> None:
     web.run(60)
     assert (len(web.vms), any(one.report.plan.approval for one in web.passes)) == (12, False)
     assert originals <= web.vms.keys()
-
-
-def _with_unused_successors() -> RunningFleet:
-    """Twelve VMs whose replacement is cancelled while their successors start."""
-    web = _with_large_surge()
-    names = list(web.vms)
-    web.ask(*names)
-    web.until(lambda: web.sent("install"))
-    web.withdraw(*names)
-    return web
 
 
 @pytest.mark.parametrize(
